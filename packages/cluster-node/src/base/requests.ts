@@ -23,6 +23,11 @@ export interface RequestOptions {
   readonly askFirst?: string | undefined;
   /** True for a read that the member makes for its watchers. It does not count as a client's request. */
   readonly isForWatch?: boolean | undefined;
+  /**
+   * True if the caller turns to another node after a failure, as the SDK does. A member that is cut off from too many owners then fails
+   * the request at once. Default: it waits for them until the deadline.
+   */
+  readonly canFailOver?: boolean | undefined;
   /** The parent span, in the form of `Span.traceparent`. Default: the request is not traced. */
   readonly traceparent?: string | undefined;
   /** The client, from `BudgetShare.tenant`. Default: the request shares its turns at the disk with the member's own reads. */

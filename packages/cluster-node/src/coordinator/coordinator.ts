@@ -228,6 +228,8 @@ export class Coordinator {
       keyspace,
       key: message.key,
       timeoutMs: Math.max(1, deadline - clock.monotonicMs()),
+      // The sender makes the change itself if this member fails.
+      canFailOver: true,
       ...origin,
     };
     try {
@@ -314,7 +316,10 @@ export class Coordinator {
   #plan(request: GetRequest & DeleteRequest, name: 'r' | 'w', mode: KeyspaceMode, keyspaceId?: number): RequestPlan {
     if (!this.#dependencies.ready()) throw new RequestError('NOT_READY', 'this node is still starting');
     const quorum = { name, number: name === 'r' ? request.r : request.w, level: request.level };
-    return this.#plans.ofRequest(request, quorum, mode, keyspaceId);
+    const plan = this.#plans.ofRequest(request, quorum, mode, keyspaceId);
+    // A sibling write needs the links of the owner that makes it, which may be another member.
+    const isForOwner = name === 'w' && kindOf(plan.keyspace) === 'siblings';
+    return request.canFailOver === true && !isForOwner ? this.#dependencies.reach.failingFast(plan) : plan;
   }
 
   /**

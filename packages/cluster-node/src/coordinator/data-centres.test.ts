@@ -56,7 +56,7 @@ describe('a keyspace with copies in two data centres', () => {
     });
   });
 
-  it('is read from remote owners if only a fallback answers at home, and from that fallback in a cut', {
+  it('is read from remote owners if only a fallback answers at home, and from that fallback once they are down', {
     tags: 'thorough',
   }, async () => {
     const owners = ownersOf('wide', 'key');
@@ -67,7 +67,10 @@ describe('a keyspace with copies in two data centres', () => {
     await cluster.elapse(20_000);
     expect(await read()).toMatchObject({ outcome: 'found', receipt: { mode: 'sloppy' } });
     cutOff();
-    await cluster.elapse(30_000);
+    expect(await read()).toMatchObject({ outcome: 'unavailable' });
+    await cluster.elapseUntil(
+      () => fallback.node!.status().members.filter(({ state }) => state !== 'down').length === 1,
+    );
     expect(await read()).toMatchObject({ outcome: 'absent', receipt: { mode: 'sloppy' } });
   });
 

@@ -25,6 +25,7 @@ import { Handshake } from '../cluster/calls/handshake.ts';
 import { PeerRequests } from '../cluster/calls/peer-requests.ts';
 import { CentreLinks } from '../cluster/calls/centre-links.ts';
 import { RemoteTransfers } from '../cluster/calls/remote-transfers.ts';
+import type { Reach } from '../cluster/calls/reach.ts';
 import type { Responsiveness } from '../cluster/calls/responsiveness.ts';
 import { BallotCeiling } from '../cluster/clocks/ballot-ceiling.ts';
 import { BallotSource } from '../cluster/clocks/ballot-source.ts';
@@ -185,6 +186,7 @@ export class Parts extends PartsBase implements Basics {
   readonly responsiveness: Responsiveness = this.strategies.responsiveness(this.lag, this.links);
   readonly work: WorkQueue = this.strategies.workQueue(this);
   readonly peers: PeerRequests = new PeerRequests(this);
+  readonly reach: Reach = this.strategies.reach(this);
   readonly ownership: RangeOwnership = this.strategies.ownership(this.engine, this.self, this.topology);
   readonly incomingRanges: IncomingRanges = this.ownership.incomingRanges;
   readonly store: TopologyStore = new TopologyStore(this, this.inputs.opened.topology);

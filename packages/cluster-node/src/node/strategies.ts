@@ -17,12 +17,14 @@ import { ReplicaSpeed } from '@kv/quorum/internal';
 import { compareMetas } from '@kv/wire';
 import type { Factory } from '../base/basics.ts';
 import { Scheduler } from '../base/scheduler.ts';
+import { Reach } from '../cluster/calls/reach.ts';
 import { Responsiveness } from '../cluster/calls/responsiveness.ts';
 import { ClockOffsets } from '../cluster/clocks/clock-offsets.ts';
 import { readIncarnations } from '../cluster/membership/incarnations.ts';
 import { votersOf } from '../cluster/topology/voters.ts';
 import { applyStep } from '../coordinator/atomic/apply-step.ts';
 import { readPastIntent } from '../coordinator/atomic/protocol.ts';
+import { needsOwner } from '../coordinator/eventual/absent-keys.ts';
 import { applyInOrder } from '../coordinator/strong/apply-in-order.ts';
 import { changeOnce } from '../coordinator/strong/register-change.ts';
 import { AcceptorStore } from '../replica/acceptor-store.ts';
@@ -56,6 +58,7 @@ export class AllStrategies {
   };
   readonly readOperation = <Value>(plan: ReplicaPlan, startedAt: number): ReadOperation<Value> =>
     new ReadOperation(plan, startedAt);
+  readonly needsOwner: typeof needsOwner = needsOwner;
   readonly writeOperation: Factory<typeof WriteOperation> = (plan, version, startedAt) =>
     new WriteOperation(plan, version, startedAt);
   /** The rule by which gets choose their replicas, and hedge. */
@@ -87,6 +90,7 @@ export class AllStrategies {
   readonly scheduler: Factory<typeof Scheduler> = (...given) => new Scheduler(...given);
   readonly workQueue: Factory<typeof WorkQueue> = (...given) => new WorkQueue(...given);
   readonly responsiveness: Factory<typeof Responsiveness> = (...given) => new Responsiveness(...given);
+  readonly reach: Factory<typeof Reach> = (...given) => new Reach(...given);
   readonly caughtUp: Factory<typeof CaughtUp> = (...given) => new CaughtUp(...given);
   readonly dataCentres: Factory<typeof DataCentres> = (...given) => new DataCentres(...given);
 }
@@ -109,6 +113,8 @@ type Later =
   | 'scheduler'
   | 'workQueue'
   | 'responsiveness'
+  | 'reach'
+  | 'needsOwner'
   | 'replicaSpeed'
   | 'caughtUp'
   | 'dataCentres'

@@ -64,11 +64,8 @@ export const countsFirstReplica: PlantedBug = {
 
 export const believesEmptyFallbacks: PlantedBug = {
   name: 'believes-empty-fallbacks',
-  wrong: 'lets empty fallbacks call a key absent at a local level, although owners in another data centre are up',
-  strategies: (defaults) => ({
-    ...defaults,
-    readOperation: (plan, startedAt) => defaults.readOperation(Object.assign(plan, { isLocal: false }), startedAt),
-  }),
+  wrong: 'lets empty fallbacks call a key absent although an owner is up',
+  strategies: (defaults) => ({ ...defaults, needsOwner: () => false }),
 };
 
 export const completeWhileFilling: PlantedBug = {

@@ -10,15 +10,20 @@ interface CandidateSources extends Pick<HedgeDependencies, 'peers' | 'quick' | '
   readonly seeds: readonly string[];
 }
 
-/** Returns the addresses that are known now, the best first. */
+/**
+ * Returns the addresses that are known now, the best first.
+ * @param lacksReplicas true if a node has reached too few replicas. Any other may reach more, even one that is no replica
+ */
 export function candidatesFor(
   { ports, topology, peers, quick, seeds }: CandidateSources,
   { to, rules }: Pick<Request<unknown>, 'rules' | 'to'>,
   message: Message | undefined,
+  lacksReplicas: boolean,
 ): readonly string[] {
   const { addresses, replicas, alternatives = [] } = topology().ownersNow(to);
   if (rules?.isPinned === true && replicas.length > 0) {
-    return peers.bestFirst(peers.areOutOfReach(replicas) ? [...new Set([...replicas, ...seeds])] : replicas);
+    const others = lacksReplicas ? addresses : peers.areOutOfReach(replicas) ? seeds : [];
+    return peers.bestFirst(others.length === 0 ? replicas : [...new Set([...replicas, ...others])]);
   }
   const kind = hedgedKindOf(message);
   const chosen = kind === undefined ? undefined : quick?.choose(peers, alternatives, kind, ports.clock.monotonicMs());

@@ -236,9 +236,20 @@ describe('a write that is tried again', () => {
     expect(putVersions(cluster)).toHaveLength(before + 12);
   });
 
-  it('does not ask a second node while the first one answers others: it is busy, not silent', async () => {
+  it('asks no second node for a quarter of its time while the first one answers others: it is busy, not silent', async () => {
     const empty = found(cluster, 'text/plain', new Uint8Array(0));
     cluster.everywhere((message, node) => (message.type === 'get' ? empty(message, node) : 'silence'));
+    for (let ms = 0; ms < 4000; ms += 50) cluster.time.set(ms, () => void values.get('a'));
+    void values.set('a', 'x', { timeoutMs: 16_000 }).catch(() => undefined);
+    await cluster.time.pass(3990);
+    expect(putVersions(cluster)).toHaveLength(1);
+  });
+
+  it('asks no second node at all while the first one answers others, and refuses some as busy', async () => {
+    const empty = found(cluster, 'text/plain', new Uint8Array(0));
+    let gets = 0;
+    const read: Behaviour = (...given) => ((gets += 1) % 10 === 0 ? refuse('BUSY') : empty)(...given);
+    cluster.everywhere((message, node) => (message.type === 'get' ? read(message, node) : 'silence'));
     for (let ms = 0; ms < 4000; ms += 50) cluster.time.set(ms, () => void values.get('a'));
     expect((await cluster.failure(values.set('a', 'x', { timeoutMs: 4000 }))).code).toBe('WRITE_UNKNOWN');
     expect(putVersions(cluster)).toHaveLength(1);

@@ -1,10 +1,12 @@
 /**
- * Decides when a request goes to another node while its last attempt may still be answered. There are two reasons:
+ * Decides when a request goes to another node while its last attempt may still be answered. There are three reasons:
  *
  * - The attempt is _late_, by the rule in `quick-replicas.ts`. This covers gets and last-write-wins writes, which are cheap to repeat.
  * - Its node is _unresponsive_. This covers every request. A node that answers other requests is busy, not unresponsive. It may also
  *   be silent because all requests of this client wait there. So a budget limits early verdicts. Without it, the request pings its node
  *   and the next one, and leaves early only if the next one answers far sooner.
+ * - The attempt is _stuck_: it has used a quarter of the request's time, and at least 1 s, at a node that answers later requests. That
+ *   node may be cut off from the replicas of this key. It is not avoided for other requests.
  *
  * All moments are in monotonic milliseconds.
  */
@@ -57,6 +59,8 @@ const delaysIfAlone = 3;
 /** The node also gets this multiple of the next node's delay: if all nodes are starved, the next one may answer first by chance. */
 const starvedFactor = 4;
 const maxStarvedMs = 2 * maxHedgeDelayMs;
+/** A request may be stuck at each of three replicas, and still has the time for a node that reaches them. */
+const stuckShare = 1 / 4;
 const never = Number.POSITIVE_INFINITY;
 
 export class Hedge {
@@ -67,6 +71,7 @@ export class Hedge {
   #kind: RequestKind | undefined;
   #lateCheckAt = never;
   #silenceCheckAt = never;
+  #stuckCheckAt = never;
   /** How long the node may be silent before the first check. */
   #delayMs = 0;
   #pingedAt = never;
@@ -80,16 +85,17 @@ export class Hedge {
     this.#attempts = attempts;
   }
 
-  /** When to call {@link isUnresponsive} and {@link spareIfLate} next. */
+  /** When to call {@link isUnresponsive}, {@link isStuck} and {@link spareIfLate} next. */
   get checkAt(): number {
-    return Math.min(this.#lateCheckAt, this.#silenceCheckAt);
+    return Math.min(this.#lateCheckAt, this.#silenceCheckAt, this.#stuckCheckAt);
   }
 
   /**
    * Watches a new attempt in place of the last one.
    * @param kind undefined if the attempt must not hedge for being late
+   * @param timeMs the time that the request had when it began
    */
-  watch(session: Session, kind: RequestKind | undefined, now: number): void {
+  watch(session: Session, kind: RequestKind | undefined, now: number, timeMs: number): void {
     this.#attempt = { request: this.#request, attempts: this.#attempts, session, askedAt: now };
     this.#kind = kind;
     this.#pingedAt = this.#lateCheckAt = never;
@@ -98,12 +104,24 @@ export class Hedge {
     // request itself may be slow.
     this.#delayMs = Math.min(maxHedgeDelayMs, (minHedgeDelayMs + 2 * session.distanceMs) * 2 ** this.#silentNodes);
     this.#silenceCheckAt = now + this.#delayMs;
+    const share = this.#request.rules?.isCostly === true ? 2 * stuckShare : stuckShare;
+    // A change of the topology needs no replicas, and may wait long for every node.
+    if (this.#request.to.keyspaceId !== 0) this.#stuckCheckAt = now + Math.max(maxHedgeDelayMs, share * timeMs);
     if (kind !== undefined)
       this.#lateCheckAt = this.#dependencies.quick?.lateAt(this.#dependencies, this.#attempt, kind) ?? never;
   }
 
   stop(): void {
-    this.#lateCheckAt = this.#silenceCheckAt = never;
+    this.#lateCheckAt = this.#silenceCheckAt = this.#stuckCheckAt = never;
+  }
+
+  /** True if the request must go to another node too. */
+  isStuck(now: number): boolean {
+    if (this.#stuckCheckAt > now || this.#attempt === undefined) return false;
+    const { session, askedAt } = this.#attempt;
+    const isStuck = session.lastAnswered > askedAt && !this.#isKnownSlow(session, now);
+    this.#stuckCheckAt = isStuck ? never : now + this.#delayMs;
+    return isStuck;
   }
 
   /** Returns the replica to hedge to now, if there is one. */
@@ -117,7 +135,7 @@ export class Hedge {
 
   /** True if the request must leave its node. All requests then avoid that node. */
   isUnresponsive(now: number): boolean {
-    const { hedges, peers, queue, quick } = this.#dependencies;
+    const { hedges, peers, quick } = this.#dependencies;
     if (this.#silenceCheckAt > now || this.#attempt === undefined) return false;
     const { session, askedAt } = this.#attempt;
     const isEarly = this.#pingedAt === never && this.#delayMs < maxHedgeDelayMs;
@@ -130,7 +148,7 @@ export class Hedge {
       return false;
     }
     const peer = peers.at(session.address);
-    const isKnownSlow = linkMs > 0 || queue.isOverloaded(now) || session.delayMs > this.#delayMs;
+    const isKnownSlow = linkMs > 0 || this.#isKnownSlow(session, now);
     const isCostly = this.#request.rules?.isCostly === true;
     if (isEarly && (this.#lateCheckAt !== never || isKnownSlow || isCostly || !hedges.take())) {
       const next = this.#attempts.best();
@@ -146,6 +164,11 @@ export class Hedge {
     this.#silentNodes += 1;
     peer.foundSilent();
     return true;
+  }
+
+  /** True if a second attempt would only add to a lack of CPU time. */
+  #isKnownSlow(session: Session, now: number): boolean {
+    return this.#dependencies.queue.isOverloaded(now) || session.delayMs > this.#delayMs;
   }
 
   #ignoresPing({ heardAt }: Session): boolean {

@@ -112,8 +112,9 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates, Requ
   }
 
   candidates(): readonly string[] {
-    const { pinnedTo } = this.#outcome;
-    return pinnedTo === undefined ? candidatesFor(this.#dependencies, this.request, this.#message) : [pinnedTo];
+    const { lastError, pinnedTo } = this.#outcome;
+    if (pinnedTo !== undefined) return [pinnedTo];
+    return candidatesFor(this.#dependencies, this.request, this.#message, lastError?.code === 'TOO_FEW_REPLICAS');
   }
 
   isTryingAt(address: string): boolean {
@@ -179,7 +180,7 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates, Requ
     if (this.#hedge.isUnresponsive(now)) {
       this.#countBusyTime(false);
       this.#tryNext();
-    }
+    } else if (this.#hedge.isStuck(now)) this.#tryNext();
     const spare = this.#hedge.spareIfLate(now);
     if (spare !== undefined) this.#send(spare, true);
   }
@@ -209,7 +210,7 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates, Requ
     this.#isEarlyHedge = isEarlyHedge;
     // One early hedge is enough for one slow node. A request that is slow by itself must not go to all of them.
     const isFirst = this.#sent === undefined && this.#outcome.lastError === undefined;
-    this.#hedge.watch(session, isFirst ? hedgedKindOf(this.#message) : undefined, now);
+    this.#hedge.watch(session, isFirst ? hedgedKindOf(this.#message) : undefined, now, this.#timeMs);
     const pending = session.ask(this);
     if (this.#isSettled) return;
     if (pending.operationId === 0) {
@@ -293,7 +294,7 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates, Requ
     if (this.#unsent !== undefined) return;
     const open = this.#sent?.findLast(({ session }) => this.isTryingAt(session.address));
     if (open === undefined) return this.#tryNext();
-    this.#hedge.watch(open.session, undefined, open.sentAt);
+    this.#hedge.watch(open.session, undefined, open.sentAt, this.#timeMs);
     this.#dependencies.alarm.heed(this);
   }
 

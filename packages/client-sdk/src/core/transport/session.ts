@@ -125,6 +125,8 @@ export function isTooLarge(answer: Message): boolean {
 
 export class Session {
   readonly address: string;
+  /** When the request that the node answered last was sent. A ping does not count, because it skips the node's queue. */
+  lastAnswered = 0;
   readonly #handlers: SessionHandlers;
   readonly #link: Link;
   /** A client trusts its node, so a long frame gets all its memory at once. */
@@ -380,6 +382,7 @@ export class Session {
     this.#handlers.heard(frame.header, this.#clockIn(frame.header, ageMs));
     if (pending === undefined) return;
     this.#sent.delete(pending);
+    this.lastAnswered = pending.sentAt;
     this.#sentBytes -= pending.bytes;
     const speed = pending.kind === undefined ? undefined : this.speedAt(pending.kind);
     if (frame.message.type === 'error' && !isTooLarge(frame.message)) speed?.failed(pending.sentAt);

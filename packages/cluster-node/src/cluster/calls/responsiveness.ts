@@ -69,8 +69,7 @@ export class Responsiveness {
   }
 
   linkLost(member: string): void {
-    const peer = this.#peers.get(member);
-    if (peer !== undefined) peer.hasLostLink = true;
+    this.#peerOf(member).hasLostLink = true;
   }
 
   /** True if the member has not replied since its link was lost. It may have died, or restarted on another release. */

@@ -5,11 +5,11 @@ import { heldIn, type HeldRecord, isLiveWithoutBytes, type StoredRecord } from '
 import { busy } from '../../base/refusals.ts';
 import type { PeerFailure } from '../../cluster/calls/peer-requests.ts';
 import { lookAgainMs } from '../../cluster/calls/responsiveness.ts';
-import { groupByRemoteCentre } from '../../cluster/topology/data-centres.ts';
 import { ReadDriver, type StoredReadResult } from '../request/read-driver.ts';
 import type { Answer, ReplicaCall } from '../request/request-driver.ts';
+import { withOwners } from './absent-keys.ts';
 import type { OwnRead } from './own-read.ts';
-import { replaceableOwners } from './replaceable-owners.ts';
+import { replaceableOwners, slowOwnerWaits } from './replaceable-owners.ts';
 
 type Effect = ReadEffect<StoredRecord>;
 
@@ -27,8 +27,8 @@ export class PlainRead extends ReadDriver<Effect, StoredReadResult> {
   #others: Promise<OtherCopies> | undefined;
   /** Set only during `startWith`, if the local read is still pending. */
   #own: OwnRead | undefined;
-  /** The answer of the fallbacks in this data centre, while the read asks the owners in the others. */
-  #ofFallbacks: { readonly result: StoredReadResult; readonly outlastsSilence: boolean } | undefined;
+  /** The answer of the fallbacks, while the read asks the owners again. */
+  #ofFallbacks: StoredReadResult | undefined;
 
   /** Starts the read. It adopts a pending local read, so that the disk is not read twice. */
   startWith(own: OwnRead | undefined): void {
@@ -52,6 +52,7 @@ export class PlainRead extends ReadDriver<Effect, StoredReadResult> {
 
   protected override onLate(now: number): readonly Effect[] {
     const asked = this.plan.replicas.filter((owner) => this.isAwaited(owner));
+    if (this.#ofFallbacks !== undefined && this.plan.sloppy !== true) return this.#awaitOwners(asked, now);
     const silent = replaceableOwners(this.dependencies, this.requestContext, asked, now);
     if (this.plan.sloppy === true) this.lateAt = now + lookAgainMs;
     return silent.length === 0 ? [] : this.machine.late(silent.length);
@@ -67,39 +68,50 @@ export class PlainRead extends ReadDriver<Effect, StoredReadResult> {
       case 'repair':
         return this.repair(effect.to, { type: 'replica-write', partition, key, ...effect.value });
       case 'answer':
-        if (!this.#asksRemoteOwners(effect.result)) this.#answer(effect.result);
+        if (!this.#asksOwners(effect.result)) this.#answer(effect.result);
     }
   }
 
-  /**
-   * Fallbacks have only hints. If they alone call the key absent at a local level, the read goes on with the owners
-   * in other data centres that are not down. Their link may only be busy with the copies for this one.
-   */
-  #asksRemoteOwners(result: StoredReadResult): boolean {
-    const { outcome, receipt } = result;
-    const { isLocal, keyspace, recordKey } = this.plan;
-    if (outcome !== 'absent' || isLocal !== true) return false;
-    if (receipt.replicas.some(({ role, answer }) => role === 'primary' && answer === 'absent')) return false;
-    const { membership, self } = this.dependencies;
-    const topology = this.dependencies.topology();
-    const partition = topology.partitionOf(recordKey.key);
-    const owners = membership.reachable(topology.owners(keyspace, partition));
-    const replicas = groupByRemoteCentre(topology.member(self)?.dataCentre, topology, owners).flat();
+  /** Goes on with the owners that are not down, if the fallbacks alone call the key absent (see absent-keys.ts). */
+  #asksOwners(result: StoredReadResult): boolean {
+    if (!this.dependencies.strategies.needsOwner(result, this.requestContext.nowMs)) return false;
+    const replicas = this.#liveOwners();
     if (replicas.length === 0) return false;
-    // While the range moves, its copies may congest the link. Silent owners then are no reason to believe the fallbacks.
-    const isMoving = topology.moveOf({ partition, keyspaceId: keyspace.id }) !== undefined;
-    this.#ofFallbacks = { result, outlastsSilence: !isMoving };
-    this.restart({ ...this.plan, replicas, needed: 1, down: [], fallbacks: [], isLocal: false });
+    this.#ofFallbacks = result;
+    this.restart({ ...this.plan, replicas, needed: 1, down: [], fallbacks: [], sloppy: false });
     return true;
+  }
+
+  /** The plan of a local level lacks the owners in other data centres. */
+  #liveOwners(): string[] {
+    const { keyspace, recordKey } = this.plan;
+    const topology = this.dependencies.topology();
+    return this.dependencies.membership.reachable(topology.owners(keyspace, topology.partitionOf(recordKey.key)));
+  }
+
+  /**
+   * Asks one more owner while all that were asked are silent. Silence alone does not end the wait, because the copies of a move may
+   * congest the link. A lost link does, so that the client can turn to another node.
+   */
+  #awaitOwners(asked: readonly string[], now: number): readonly Effect[] {
+    const { membership, options, responsiveness } = this.dependencies;
+    this.lateAt = now + lookAgainMs;
+    if (!asked.every((owner) => responsiveness.isSilent(owner, options.hintAfterMs))) return [];
+    const more = this.machine.hedge();
+    const isLost = (owner: string): boolean =>
+      membership.stateOf(owner) === 'down' ||
+      (responsiveness.hasLostLink(owner) && responsiveness.isSilent(owner, slowOwnerWaits * options.hintAfterMs));
+    if (more.length > 0 || !asked.every(isLost)) return more;
+    return asked.flatMap((owner) => this.machine.fail(owner, 'unreachable', 'LINK_LOST', now));
   }
 
   #answer(given: StoredReadResult): void {
     const earlier = this.#ofFallbacks;
     let result = given;
-    // Remote owners may lack the latest writes of this data centre.
-    if (earlier !== undefined && given.outcome === 'found')
-      result = { ...given, receipt: { ...given.receipt, mode: 'sloppy' } };
-    else if (earlier !== undefined && (earlier.outlastsSilence || given.outcome === 'absent')) ({ result } = earlier);
+    if (earlier !== undefined) {
+      const isUnanswered = given.outcome !== 'found' && given.outcome !== 'absent';
+      result = isUnanswered && this.#liveOwners().length === 0 ? earlier : withOwners(earlier, given);
+    }
     const read = { plan: this.plan, nowMs: this.requestContext.nowMs };
     countStoredRead(this.dependencies, read, result, this.tookMs, this.requestContext.origin);
     this.done(result);

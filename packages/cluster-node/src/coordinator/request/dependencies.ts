@@ -1,9 +1,11 @@
 /** The parts of a member that the coordinator and its request drivers use. */
-import type { ReadOperation, ReplicaPlan, WriteOperation } from '@kv/quorum';
+import type { ReadOperation, ReadResult, ReplicaPlan, WriteOperation } from '@kv/quorum';
 import type { Factory, Uses } from '../../base/basics.ts';
+import type { StoredRecord } from '../../base/record.ts';
 import type { CentreLinks } from '../../cluster/calls/centre-links.ts';
 import type { Handshake } from '../../cluster/calls/handshake.ts';
 import type { PeerRequests } from '../../cluster/calls/peer-requests.ts';
+import type { Reach } from '../../cluster/calls/reach.ts';
 import type { Responsiveness } from '../../cluster/calls/responsiveness.ts';
 import type { MemberClocks } from '../../cluster/clocks/member-clocks.ts';
 import type { StampSource } from '../../cluster/clocks/stamp-source.ts';
@@ -23,10 +25,12 @@ export interface CoordinatorDependencies
   readonly clocks: MemberClocks;
   readonly handshake: Handshake;
   readonly health: Health;
+  readonly reach: Reach;
   readonly replica: Replica;
   readonly responsiveness: Responsiveness;
   readonly stamps: StampSource;
   readonly strategies: {
+    readonly needsOwner: (result: ReadResult<StoredRecord>, nowMs: number) => boolean;
     readonly readOperation: <Value>(plan: ReplicaPlan, startedAt: number) => ReadOperation<Value>;
     readonly siblings: SiblingStrategies;
     readonly writeOperation: Factory<typeof WriteOperation>;

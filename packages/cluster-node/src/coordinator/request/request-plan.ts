@@ -22,12 +22,7 @@ import type { AddressBook } from '../../cluster/membership/address-book.ts';
 import type { Membership } from '../../cluster/membership/membership.ts';
 import { centresOf, groupByRemoteCentre, ownersInDataCentre } from '../../cluster/topology/data-centres.ts';
 import { sharedMachines } from '../../cluster/topology/machines.ts';
-import {
-  isLocalLevel,
-  neededByCentre,
-  neededOfCopies,
-  neededWhileFilling,
-} from '../../cluster/topology/needed-owners.ts';
+import { neededByCentre, neededOfCopies, neededWhileFilling } from '../../cluster/topology/needed-owners.ts';
 import { isVacant } from '../../cluster/topology/places.ts';
 import { receiverIn } from '../../cluster/topology/ranges.ts';
 import type { PlacedTopology, Topology } from '../../cluster/topology/topology.ts';
@@ -62,8 +57,7 @@ export interface RequestPlan extends ReplicaPlan, PartitionPlan, Omit<QuorumOwne
   readonly recordKey: RecordKey;
   readonly askFirst?: string | undefined;
   readonly isForWatch?: boolean | undefined;
-  /** True at a local level, even if the owners of other data centres count too. */
-  readonly isLocal?: boolean;
+  readonly canFailOver?: boolean | undefined;
 }
 
 interface PlansParts extends Uses<'self'> {
@@ -144,7 +138,7 @@ export class PartitionPlans {
       recordKey,
       askFirst: request.askFirst,
       isForWatch: request.isForWatch,
-      isLocal: isLocalLevel(levelIn(keyspace, quorum)),
+      canFailOver: request.canFailOver,
     } satisfies Required<RequestPlan>;
   }
 

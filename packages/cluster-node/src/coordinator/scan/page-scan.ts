@@ -46,6 +46,7 @@ export class Scanner {
       // Scans share the hedge budget with other reads, but not the latencies: many keys take longer than one.
       latencies: new MemberSpeeds(),
       plans: new PartitionPlans(parts),
+      reach: parts.reach,
       treeShortcut: new TreeShortcut(parts),
     };
   }
@@ -78,6 +79,7 @@ export class Scanner {
       origin: originOf(request, startedAt),
       nowMs: kind === 'siblings' ? clocks.offsets.cautiousMs() : deadlineClock(),
       quorum: { name: 'r', number: r, level },
+      canFailOver: request.canFailOver,
       until: startedAt + Math.min(options.scanPageMs, timeoutMs / 2),
       deadline: startedAt + Math.min(timeoutMs, maxTimeoutMs),
     });

@@ -17,6 +17,7 @@ export interface PageRequest
     EntryOptions,
     Pick<RequestContext<ReplicaPlan>, 'startedAt' | 'deadline' | 'origin'> {
   readonly quorum: RequestedQuorum;
+  readonly canFailOver?: boolean | undefined;
   /** No new stretch starts after this time. */
   readonly until: number;
 }

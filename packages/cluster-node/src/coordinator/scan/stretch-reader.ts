@@ -4,6 +4,7 @@ import { type GroupScan, maxScanEntries, narrowBounds, type ReplicaScan, type To
 import { RequestError } from '../../base/errors.ts';
 import { partitioningOf } from '../../base/partitioning.ts';
 import { atOnce, type TimeSlices } from '../../base/time-slices.ts';
+import type { Reach } from '../../cluster/calls/reach.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import { maxScannedValueBytes } from '../../replica/scan/replica-scanner.ts';
 import type { RequestContext } from '../request/request-driver.ts';
@@ -15,6 +16,7 @@ import type { StretchStart } from './stretch-start.ts';
 
 export interface StretchReaderParts extends PartitionScanDependencies {
   readonly plans: PartitionPlans;
+  readonly reach: Pick<Reach, 'failingFast'>;
   readonly slices: TimeSlices;
   readonly topology: () => PlacedTopology;
 }
@@ -54,7 +56,8 @@ export class StretchReader {
   /** Plans a partition with the current topology, which may change during a page. */
   planOf(partition: number): OwnersPlan {
     const { owners, needed } = this.#parts.plans.count(this.#keyspace, partition, this.#page.quorum);
-    return { ...owners, needed };
+    const plan = { ...owners, needed };
+    return this.#page.canFailOver === true ? this.#parts.reach.failingFast(plan) : plan;
   }
 
   /** Returns the groups of the partitions from `first` to `end`, exclusive, in the current topology. */

@@ -37,7 +37,7 @@ export function writeWithDot(
   message: SiblingWriteRequest,
   reply: Reply,
 ): void {
-  const { clock, counters, deadlineClock, replica, self, stamps } = dependencies;
+  const { clock, counters, deadlineClock, reach, replica, self, stamps } = dependencies;
   const { keyspaceId, plan, startedAt, deadline, origin } = requestContext;
   const { key, version } = message;
   const value = valueIn(message);
@@ -59,6 +59,11 @@ export function writeWithDot(
     const outcome = reason === 'write-too-old' ? 'unknown' : 'rejected';
     reply({ type: 'sibling-write-reply', outcome, version, reason, receipt });
   };
+  // A write that too few owners get would end as unknown, and its client could not try another owner.
+  if (reach.lacksQuorum(plan)) {
+    const receipt = new RequestLedger(plan, startedAt).receipt({ mode: 'strict', got: 0 });
+    return reply({ type: 'sibling-write-reply', outcome: 'rejected', version, reason: 'too-few-replicas', receipt });
+  }
   const forward = (made: DottedWrite | Refusal): void => {
     if ('code' in made) return fail(made.code);
     const siblings = visibleSiblings(withoutExpiredSiblings(made.set, deadlineClock())).length;

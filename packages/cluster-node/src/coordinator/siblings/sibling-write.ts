@@ -1,7 +1,8 @@
 /**
  * Routes a sibling write to one owner, which assigns its dot (see dot-write.ts): this member if it is an owner, else
  * the nearest live one, but not one with a slow disk. An owner that refuses has done nothing, so the next one is asked. An owner that does not answer
- * may have made the write, so no other owner may be asked.
+ * may have made the write, so no other owner may be asked. Therefore no write goes to an owner that is cut off from this member, and
+ * an owner refuses if it is cut off from too many others.
  */
 import { noCodec } from '@kv/lsm-storage/core';
 import { primary, reachableServers, RequestLedger, type Version, type WriteFailure } from '@kv/quorum';
@@ -14,6 +15,7 @@ import { deadlinePassed } from '../../base/refusals.ts';
 import { noteAwaited } from '../../base/request-timing.ts';
 import type { PutResult } from '../../base/requests.ts';
 import type { PeerFailure } from '../../cluster/calls/peer-requests.ts';
+import { lookAgainMs } from '../../cluster/calls/responsiveness.ts';
 import { maxSetBytesFor } from '../../replica/sibling-decisions.ts';
 import type { CoordinatorDependencies } from '../request/dependencies.ts';
 import { checkValue } from '../request/request-checks.ts';
@@ -40,13 +42,21 @@ const headStartMs = 50;
 
 /** Each effect is the id of the owner to ask. */
 export class SiblingWrite extends RequestDriver<string, PutResult> {
-  protected readonly machine = { answered: false, expire: (): string[] => this.#end('unknown', 'deadline') };
+  protected readonly machine = {
+    answered: false,
+    expire: (): string[] =>
+      this.#isWaiting ? this.#end('rejected', 'too-few-replicas') : this.#end('unknown', 'deadline'),
+  };
   readonly #write: NewSibling;
   /** The id of the write. It identifies the write across retries. */
   #version: Version;
   #stamped: Stamped;
   /** The owners that have not refused, the nearest first. */
   #owners: string[] = [];
+  /** True if an owner has refused because it is cut off from the others. */
+  #lacksLinks = false;
+  /** True while the write waits for a link, and no owner has it. */
+  #isWaiting = false;
   #ledger!: RequestLedger;
   readonly #forwarded: ForwardedWrites;
   /** Tells `#forwarded` that the current owner has refused. */
@@ -114,6 +124,7 @@ export class SiblingWrite extends RequestDriver<string, PutResult> {
     const { replicas, down = [], recordKey, needed } = this.plan;
     const reachable = reachableServers(this.plan);
     this.#ledger = new RequestLedger(this.plan, now);
+    this.#lacksLinks = this.#isWaiting = false;
     // Only an owner that has a write recognises its retry. Any other owner would make it a second time, and the second copy would
     // come back after a client had replaced the first. The client retries here, so an owner does not forward a client's write.
     const staysHere = this.#isStampedByClient && replicas.includes(self);
@@ -121,6 +132,10 @@ export class SiblingWrite extends RequestDriver<string, PutResult> {
       owner === self ? !losses.covers(recordKey) : !staysHere && !down.includes(owner);
     this.#owners = replicas.filter((owner) => canMake(owner) && (this.#retryOwners?.includes(owner) ?? true));
     return reachable < needed ? this.#end('rejected', 'too-few-replicas', reachable) : this.#next();
+  }
+
+  protected override onLate(now: number): readonly string[] {
+    return this.begin(now);
   }
 
   protected execute(owner: string): void {
@@ -135,10 +150,14 @@ export class SiblingWrite extends RequestDriver<string, PutResult> {
     this.send(new ReplicaCall(this, owner, message, endsBefore));
   }
 
-  protected onReply({ to }: ReplicaCall, answer: Answer): readonly string[] {
+  protected onReply({ to }: ReplicaCall, answer: Answer, now: number): readonly string[] {
     if (answer.type !== 'sibling-write-reply') return [];
     noteAwaited(this.requestContext.origin, { replica: to, ms: this.tookMs });
     const { outcome, reason, siblings, receipt } = answer;
+    if (outcome === 'rejected' && reason === 'too-few-replicas') {
+      this.#lacksLinks = true;
+      return this.#refused(to, 'NO_LINKS', now);
+    }
     // Only a write that was stamped here is certain not to have been made elsewhere already.
     if (reason === 'write-too-old' && this.#stamped === 'here') return this.#stampAgain();
     const known = outcome === 'applied' ? {} : { reason: knownReason(reason) };
@@ -167,8 +186,26 @@ export class SiblingWrite extends RequestDriver<string, PutResult> {
   #next(): readonly string[] {
     const earlier = this.#earlierDestination;
     const isFree = earlier === undefined || earlier === this.#formerDestination;
-    const owner = this.#owners.find((other) => isFree || other === earlier.owner);
-    return owner === undefined ? this.#end('rejected', 'refused') : [owner];
+    const allowed = this.#owners.filter((other) => isFree || other === earlier.owner);
+    const owner = allowed.find((other) => !this.dependencies.reach.isCutOff(other));
+    if (owner !== undefined) return [owner];
+    return allowed.length > 0 || this.#lacksLinks ? this.#awaitLinks() : this.#end('rejected', 'refused');
+  }
+
+  /**
+   * A caller that cannot turn to another node waits for owners that may only have paused. After a lost link, they get just the time to
+   * answer a ping.
+   */
+  #awaitLinks(): readonly string[] {
+    const { alarm, membership, options, responsiveness } = this.dependencies;
+    const hasLostLink = membership.reachable(this.plan.replicas).some((owner) => responsiveness.hasLostLink(owner));
+    if (this.plan.canFailOver === true || (hasLostLink && this.tookMs >= options.hintAfterMs))
+      return this.#end('rejected', 'too-few-replicas');
+    this.#isWaiting = true;
+    this.lateAt = this.now() + Math.min(options.hintAfterMs, Math.max(lookAgainMs, this.tookMs / 2));
+    this.wakesAt = this.nextWakeAt();
+    if (this.operationId !== 0) alarm.heed(this);
+    return [];
   }
 
   #stampAgain(): readonly string[] {

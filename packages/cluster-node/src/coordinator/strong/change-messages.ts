@@ -14,10 +14,23 @@ export function changeRequest(
     traceparent,
     tenant,
     arrivedAt,
-  }: Pick<RequestOptions, 'keyspace' | 'key' | 'timeoutMs' | 'traceparent' | 'tenant' | 'arrivedAt'>,
+    canFailOver,
+  }: Pick<RequestOptions, 'keyspace' | 'key' | 'timeoutMs' | 'traceparent' | 'tenant' | 'arrivedAt' | 'canFailOver'>,
 ): ChangeRequest {
   if (to.type !== 'put')
-    return { operation, condition, wantsTurn, to, keyspace, key, timeoutMs, traceparent, tenant, arrivedAt };
+    return {
+      operation,
+      condition,
+      wantsTurn,
+      to,
+      keyspace,
+      key,
+      timeoutMs,
+      traceparent,
+      tenant,
+      arrivedAt,
+      canFailOver,
+    };
   checkPlain(to);
   const { type, value, contentType, ttlMs } = to;
   return {
@@ -31,6 +44,7 @@ export function changeRequest(
     traceparent,
     tenant,
     arrivedAt,
+    canFailOver,
   };
 }
 

@@ -4,6 +4,7 @@ import type { Intent, PendingIntent, RegisterValue } from '@kv/wire';
 import type { Uses } from '../../base/basics.ts';
 import type { ChangeResult } from '../../base/requests.ts';
 import type { Handshake } from '../../cluster/calls/handshake.ts';
+import type { Reach } from '../../cluster/calls/reach.ts';
 import type { Responsiveness } from '../../cluster/calls/responsiveness.ts';
 import type { BallotSource } from '../../cluster/clocks/ballot-source.ts';
 import type { MemberClocks } from '../../cluster/clocks/member-clocks.ts';
@@ -24,6 +25,7 @@ export interface StrongDependencies
   readonly ballots: BallotSource;
   readonly clocks: MemberClocks;
   readonly handshake: Handshake;
+  readonly reach: Reach;
   readonly responsiveness: Responsiveness;
   readonly soleOwner: SoleOwner;
   readonly stamps: StampSource;

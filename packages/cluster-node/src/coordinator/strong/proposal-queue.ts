@@ -108,8 +108,11 @@ export class ProposalQueue {
   }
 
   /** True if enough of the key's owners are believed reachable. */
-  isReachable({ replicas, needed }: RequestPlan): boolean {
-    return this.#dependencies.membership.reachable(replicas).length >= needed;
+  isReachable(plan: RequestPlan): boolean {
+    const { membership, reach } = this.#dependencies;
+    return plan.canFailOver === true
+      ? !reach.lacksQuorum(plan)
+      : membership.reachable(plan.replicas).length >= plan.needed;
   }
 
   /** Like {@link roundMs}, but at least the round trip to the nearest majority of this key's owners. */

@@ -38,6 +38,6 @@ export function planOfRound(topology: PlacedTopology, requested: RecordKey): Req
     recordKey,
     askFirst: undefined,
     isForWatch: undefined,
-    isLocal: false,
+    canFailOver: undefined,
   } satisfies Required<RequestPlan>;
 }

@@ -34,6 +34,8 @@ export interface ClientCall {
   readonly traceparent?: string | undefined;
   /** See {@link RequestOptions.arrivedAt}. */
   readonly arrivedAt?: number | undefined;
+  /** See {@link RequestOptions.canFailOver}. */
+  readonly canFailOver?: boolean | undefined;
   readonly answer: (reply: Message) => void;
   readonly refuse: Refused;
 }
@@ -49,7 +51,10 @@ export interface HandlerParts extends KeyspaceChangeParts, Uses<'codec' | 'frame
   readonly topology: () => PlacedTopology;
 }
 
-type CallOptions = Pick<RequestOptions, 'keyspace' | 'timeoutMs' | 'traceparent' | 'tenant' | 'arrivedAt'>;
+type CallOptions = Pick<
+  RequestOptions,
+  'keyspace' | 'timeoutMs' | 'traceparent' | 'tenant' | 'arrivedAt' | 'canFailOver'
+>;
 
 /** A request has a `level` or a `number` of replicas, never both. */
 interface QuorumOptions extends CallOptions, Pick<RequestOptions, 'level'> {
@@ -76,7 +81,7 @@ export function optionsOf(
     const text = `keyspace ${name} has ${has}: send the requests for keyspaces ${needed} siblings`;
     throw new RequestError('NOT_SUPPORTED', text);
   }
-  const { epoch = topology.epoch, timeoutMs, traceparent, arrivedAt } = call;
+  const { epoch = topology.epoch, timeoutMs, traceparent, arrivedAt, canFailOver } = call;
   const quorum = number === undefined || mode === 'strong' ? undefined : unpackQuorum(number);
   const level = quorum && (quorum.level ?? levelOf(quorum.number, epoch, keyspace, topology.state));
   const { tenant } = call.client;
@@ -88,6 +93,7 @@ export function optionsOf(
     traceparent,
     tenant,
     arrivedAt,
+    canFailOver,
   };
 }
 
@@ -101,14 +107,25 @@ export function requestOf<Fields extends object>(
   topology: PlacedTopology,
   conflict?: ConflictRule,
 ): Fields & CallOptions {
-  const { keyspace, timeoutMs, level, traceparent, tenant, arrivedAt } = optionsOf(
+  const { keyspace, timeoutMs, level, traceparent, tenant, arrivedAt, canFailOver } = optionsOf(
     call,
     topology,
     quorumIn(message),
     conflict,
   );
-  if (level === undefined) return { keyspace, timeoutMs, traceparent, tenant, arrivedAt, ...message };
-  return { level, keyspace, timeoutMs, traceparent, tenant, arrivedAt, ...noNumbers, ...message, ...noNumbers };
+  if (level === undefined) return { keyspace, timeoutMs, traceparent, tenant, arrivedAt, canFailOver, ...message };
+  return {
+    level,
+    keyspace,
+    timeoutMs,
+    traceparent,
+    tenant,
+    arrivedAt,
+    canFailOver,
+    ...noNumbers,
+    ...message,
+    ...noNumbers,
+  };
 }
 
 /** Also spread before the message: a field that is new after a spread gives each object its own hidden class. */

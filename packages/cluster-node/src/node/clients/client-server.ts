@@ -110,6 +110,7 @@ export class ClientServer {
           maxWaitMs,
           traceparent: parent,
           arrivedAt,
+          canFailOver: true,
           answer,
           refuse,
         };

@@ -203,7 +203,7 @@ export class Entrance {
     this.authorize(call.caller, call.keyspace, message);
     const handle = this.#handle;
     if (handle === undefined) throw new RequestError('NOT_SUPPORTED', 'this node serves no messages');
-    const { caller, client, keyspace, epoch, timeoutMs, maxWaitMs, traceparent, arrivedAt } = call;
+    const { caller, client, keyspace, epoch, timeoutMs, maxWaitMs, traceparent, arrivedAt, canFailOver } = call;
     this.#inTurn<Waitable, Message>(
       clientRequest(message.type).work?.(message, this.#idOf(keyspace)),
       { keyspace, timeoutMs, maxWaitMs, tenant: client.tenant, arrivedAt, message },
@@ -218,6 +218,7 @@ export class Entrance {
           timeoutMs: left.timeoutMs,
           traceparent,
           arrivedAt: left.arrivedAt,
+          canFailOver,
           answer,
           refuse,
         }),

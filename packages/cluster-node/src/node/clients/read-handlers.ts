@@ -27,8 +27,12 @@ const noBytes = new Uint8Array(0);
 export function serveGet(message: Get, call: ClientCall, parts: HandlerParts): void {
   const done = (result: StoredReadResult, nowMs: number): void => call.answer(getReply(message, result, nowMs, parts));
   const { key, r, sloppy } = message;
-  const { keyspace, timeoutMs, number, level, traceparent, tenant, arrivedAt } = optionsOf(call, parts.topology(), r);
-  const request = { key, r: number, sloppy, level, keyspace, timeoutMs, traceparent, tenant, arrivedAt };
+  const { keyspace, timeoutMs, number, level, traceparent, tenant, arrivedAt, canFailOver } = optionsOf(
+    call,
+    parts.topology(),
+    r,
+  );
+  const request = { key, r: number, sloppy, level, keyspace, timeoutMs, traceparent, tenant, arrivedAt, canFailOver };
   parts.coordinator.getStored(request, done, call.refuse);
 }
 

@@ -17,6 +17,7 @@ export function servePut(message: Put, call: ClientCall, { coordinator, topology
     traceparent,
     tenant,
     arrivedAt,
+    canFailOver,
   } = optionsOf(call, topology(), message.w);
   coordinator.put(
     {
@@ -34,6 +35,7 @@ export function servePut(message: Put, call: ClientCall, { coordinator, topology
       traceparent,
       tenant,
       arrivedAt,
+      canFailOver,
     },
     answerWrite(call),
     call.refuse,
@@ -59,14 +61,26 @@ export function servePutSibling(message: PutSibling, call: ClientCall, { coordin
 }
 
 export function serveChange(message: Change, call: ClientCall, { coordinator, topology }: HandlerParts): void {
-  const { keyspace, timeoutMs, traceparent, tenant, arrivedAt } = optionsOf(call, topology(), undefined);
-  const request = changeRequest(message, { keyspace, key: message.key, timeoutMs, traceparent, tenant, arrivedAt });
+  const { keyspace, timeoutMs, traceparent, tenant, arrivedAt, canFailOver } = optionsOf(call, topology(), undefined);
+  const request = changeRequest(message, {
+    keyspace,
+    key: message.key,
+    timeoutMs,
+    traceparent,
+    tenant,
+    arrivedAt,
+    canFailOver,
+  });
   coordinator.change(request, (result) => call.answer(changeReply(result, message.wantCurrent)), call.refuse);
 }
 
 export function serveOrderedChanges(message: OrderedChanges, call: ClientCall, parts: HandlerParts): void {
-  const { keyspace, timeoutMs, traceparent, tenant, arrivedAt } = optionsOf(call, parts.topology(), undefined);
-  const options = { keyspace, key: message.key, timeoutMs, traceparent, tenant, arrivedAt };
+  const { keyspace, timeoutMs, traceparent, tenant, arrivedAt, canFailOver } = optionsOf(
+    call,
+    parts.topology(),
+    undefined,
+  );
+  const options = { keyspace, key: message.key, timeoutMs, traceparent, tenant, arrivedAt, canFailOver };
   parts.coordinator.changeInOrder(message, options, call.answer, call.refuse);
 }
 

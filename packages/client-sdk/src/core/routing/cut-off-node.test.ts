@@ -1,0 +1,51 @@
+/** A node answers this client, but is cut off from the replicas of some keys. */
+import { expect, it } from 'vitest';
+import { writeReply } from '../../testing/fake-answers.ts';
+import { FakeCluster } from '../../testing/fake-cluster.ts';
+
+async function start(nodes: number) {
+  const cluster = new FakeCluster(nodes);
+  const [first] = cluster.topology().keyspaces;
+  cluster.further.push({ ...first!, id: 2, name: 'siblings', conflict: 'siblings' });
+  const kv = await cluster.connect();
+  const pause = (ms: number) => new Promise<void>((resume) => cluster.ports.timers.set(ms, resume));
+  return { cluster, kv, pause };
+}
+
+it.each([1, 3])(
+  'a write that is stuck at %i nodes, which answer other requests, succeeds at the next',
+  async (count) => {
+    const { cluster, kv, pause } = await start(4);
+    const values = kv.keyspace();
+    const stuckAt = new Set<string>();
+    for (const node of cluster.nodes) {
+      const serve = node.behaviour;
+      node.behaviour = (message) => {
+        if (message.type === 'put' && stuckAt.size < count) stuckAt.add(node.id);
+        return message.type === 'put' && stuckAt.has(node.id) ? 'silence' : serve(message, node);
+      };
+    }
+    let isOver = false;
+    const keepReading = async () => {
+      for (let key = 0; !isOver; key += 1) await Promise.all([values.get(`${key % 16}`), pause(5)]);
+    };
+    // A value of this size gets no early hedge.
+    const write = values.set('key', 'x'.repeat(100_000)).finally(() => (isOver = true));
+    expect((await cluster.settle(Promise.all([write, keepReading()])))[0]).toMatchObject({ outcome: 'applied' });
+    expect(cluster.nodes.flatMap((node) => node.got('put'))).toHaveLength(count + 1);
+  },
+);
+
+it('a sibling write that all replicas reject for lack of links goes to another node', async () => {
+  const { cluster, kv } = await start(4);
+  const tried: string[] = [];
+  cluster.everywhere((message, node) => {
+    const isReplica = tried.push(node.id) <= 3;
+    const reply = isReplica
+      ? writeReply(cluster, 'rejected', { reason: 'too-few-replicas' })
+      : writeReply(cluster, 'applied');
+    return reply(message, node);
+  });
+  expect(await cluster.settle(kv.keyspace('siblings').set('key', 1))).toMatchObject({ outcome: 'applied' });
+  expect(new Set(tried).size).toBe(4);
+});

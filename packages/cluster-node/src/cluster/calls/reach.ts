@@ -1,0 +1,75 @@
+/**
+ * Knows the members that this one cannot reach. Gossip does not tell: in a partial partition it hears of them through the others, and
+ * calls them alive.
+ */
+import { type ReplicaPlan, reachableServers } from '@kv/quorum';
+import { features } from '@kv/wire';
+import type { Uses } from '../../base/basics.ts';
+import type { StateOf } from '../../base/member-state.ts';
+import type { Handshake } from './handshake.ts';
+import type { PeerRequests } from './peer-requests.ts';
+import type { Responsiveness } from './responsiveness.ts';
+
+interface ReachParts extends Uses<'clock' | 'options' | 'self'> {
+  readonly handshake: Pick<Handshake, 'hasGreeted' | 'knowsFeature'>;
+  readonly peers: Pick<PeerRequests, 'call'>;
+  readonly responsiveness: Responsiveness;
+  readonly stateOf: StateOf;
+}
+
+/** Longer: requests avoid a member for longer after its link is mended. */
+const pingEveryMs = 250;
+
+export class Reach {
+  readonly #parts: ReachParts;
+  /** In monotonic milliseconds. */
+  readonly #pingedAt = new Map<string, number>();
+
+  constructor(parts: ReachParts) {
+    this.#parts = parts;
+  }
+
+  /**
+   * True if the member has not replied since its link was lost, or has ignored requests for `hintAfterMs`. Only a reply ends that, and
+   * the caller will send it no request. So this pings the member.
+   */
+  isCutOff(member: string): boolean {
+    const { handshake, options, responsiveness, self } = this.#parts;
+    if (member === self) return false;
+    if (!responsiveness.hasLostLink(member) && !responsiveness.isOverdue(member, options.hintAfterMs)) return false;
+    const knowsNoPing = handshake.hasGreeted(member) && !handshake.knowsFeature(member, features.release5);
+    if (!knowsNoPing) this.#ping(member);
+    return !knowsNoPing;
+  }
+
+  /** True if the servers that are neither down nor cut off are too few for the plan's quorum. */
+  lacksQuorum({ replicas, needed, sloppy, fallbacks }: ReplicaPlan): boolean {
+    let reached = 0;
+    for (const owner of replicas) if (this.#reaches(owner) && (reached += 1) >= needed) return false;
+    if (sloppy === true && fallbacks !== undefined) reached += fallbacks.filter((each) => this.#reaches(each)).length;
+    return reached < needed;
+  }
+
+  /**
+   * For a caller that can turn to another node. If this member lacks the quorum, the returned plan counts the servers that are cut off
+   * as down, so its request fails before it sends anything. Any other plan is returned as it is.
+   */
+  failingFast<Plan extends ReplicaPlan>(plan: Plan): Plan {
+    if (!this.lacksQuorum(plan) || reachableServers(plan) < plan.needed) return plan;
+    const down = plan.replicas.filter((owner) => !this.#reaches(owner));
+    return { ...plan, down, fallbacks: plan.fallbacks?.filter((each) => this.#reaches(each)) };
+  }
+
+  #reaches(member: string): boolean {
+    return this.#parts.stateOf(member) !== 'down' && !this.isCutOff(member);
+  }
+
+  #ping(to: string): void {
+    const { clock, peers } = this.#parts;
+    const now = clock.monotonicMs();
+    if (now < (this.#pingedAt.get(to) ?? Number.NEGATIVE_INFINITY) + pingEveryMs) return;
+    this.#pingedAt.set(to, now);
+    // A reply counts after the deadline too.
+    void peers.call({ to, keyspaceId: 0, message: { type: 'ping' }, deadline: now + pingEveryMs });
+  }
+}
