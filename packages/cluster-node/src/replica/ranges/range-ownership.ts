@@ -60,7 +60,7 @@ export class RangeOwnership {
 
   /**
    * True if `member` may copy the range from this member. It may if it takes this member's place. Any owner gives its
-   * records if the place is vacant or additional, and before a handover, because the sender may be far from the receiver. When a place is
+   * records if the place is vacant or additional, and before a handover, because the sender may be remote or leaving. When a place is
    * dropped, every remaining owner may copy it.
    */
   givesTo(member: string | undefined, range: Range): boolean {

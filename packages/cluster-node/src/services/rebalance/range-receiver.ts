@@ -2,7 +2,8 @@
  * The receiver's side of one step, which makes this member an owner of a range. Its state is on disk, so it resumes
  * after a restart:
  *
- * - `copying`: it copies the range from an owner, until few keys differ. It prefers an owner in its own data centre.
+ * - `copying`: it copies the range from an owner, until few keys differ. Other owners give the pages in place of a
+ *   sender that leaves, or is in another data centre.
  * - `copied`: it waits until the topology names it as an owner. Then it fetches the last differences from the sender,
  *   or from enough owners to have every acknowledged write.
  * - `taken`: it serves the range.
@@ -13,14 +14,17 @@ import { majority } from '@kv/quorum';
 import { features, type IncomingRangeRecord, type MoveStep } from '@kv/wire';
 import type { Uses } from '../../base/basics.ts';
 import type { StateOf } from '../../base/member-state.ts';
+import type { Health } from '../../cluster/health/health.ts';
 import { areEnough, localSourcesFor, type NeededOwners } from '../../cluster/topology/needed-owners.ts';
-import { isVacant } from '../../cluster/topology/places.ts';
+import { isLeaving, isVacant } from '../../cluster/topology/places.ts';
 import { ownersIn } from '../../cluster/topology/ranges.ts';
 import type { Losses } from '../../replica/ranges/losses.ts';
 import type { CopiedStep } from './catch-up.ts';
 import { Interrupted, RangeCopy, type RangeCopyDependencies } from './range-copy.ts';
 
 export interface RangeReceiverDependencies extends RangeCopyDependencies, Uses<'ready' | 'self' | 'slices'> {
+  /** Strategies written for earlier releases may omit it. Every live owner then counts as healthy. */
+  readonly health?: Pick<Health, 'of'>;
   readonly losses: Losses;
   readonly stateOf: StateOf;
 }
@@ -108,7 +112,7 @@ export class RangeReceiver {
     if (from !== undefined) {
       // The range is mostly empty now, and each page then adds its own entries to the tree. So nothing is read back.
       await this.copy.count();
-      if (!this.#hasPages) await this.copy.copyPages(this.#nearestTo(from), this.#attempts === 1);
+      if (!this.#hasPages) await this.copy.copyPages(this.#sourceOfPages(from), this.#attempts === 1);
       this.#hasPages = true;
       // If writes arrive as fast as they are copied, the differences never become few. The handover then fetches more.
       for (let before = Infinity, found = 0; ; before = found) {
@@ -120,15 +124,40 @@ export class RangeReceiver {
   }
 
   /**
-   * An owner in this data centre gives the pages in place of a remote sender. It may lack writes or have others, so this copy is
-   * compared with the sender's afterwards.
+   * Another owner gives the pages if the sender is remote, or if it leaves and would have to send all its data alone. That owner may
+   * lack writes or have others, so this copy is compared with the sender's afterwards.
    */
-  #nearestTo(sender: string): string {
+  #sourceOfPages(sender: string): string {
+    const { topology, transfers } = this.#dependencies;
+    if (transfers?.isRemote(sender) === true) {
+      const [owner = sender] = this.#liveOthers(0);
+      return this.#mayStandIn(owner) ? owner : sender;
+    }
+    if (!isLeaving(sender, topology().state)) return sender;
+    // Each failed attempt moves on to the next source, and at last to the sender.
+    return rotated([...this.#standInsFor(sender), sender], this.#attempts - 1)[0] ?? sender;
+  }
+
+  /** The healthy owners beside the sender, those in this member's rack first. The order differs by range, to spread the work. */
+  #standInsFor(sender: string): string[] {
+    const { health, self, stateOf, topology } = this.#dependencies;
+    const isHealthy = (owner: string): boolean => {
+      const { problems = [], slow = false, overloaded = false } = health?.of(owner) ?? {};
+      return stateOf(owner) === 'alive' && problems.length === 0 && !slow && !overloaded;
+    };
+    const owners = this.#otherOwners().filter(
+      (owner) => owner !== sender && isHealthy(owner) && this.#mayStandIn(owner),
+    );
+    const { rack } = topology().member(self) ?? {};
+    const inRack = owners.filter((owner) => rack !== undefined && topology().member(owner)?.rack === rack);
+    const elsewhere = owners.filter((owner) => !inRack.includes(owner));
+    return [inRack, elsewhere].flatMap((some) => rotated(some, this.job.range.partition));
+  }
+
+  /** Owners of releases before 0.8.0 give nothing while the place has a sender. */
+  #mayStandIn(owner: string): boolean {
     const { handshake, transfers } = this.#dependencies;
-    if (transfers?.isRemote(sender) !== true) return sender;
-    const [owner = sender] = this.#liveOthers(0);
-    // Owners of earlier releases give nothing while the place has a sender.
-    return !transfers.isRemote(owner) && handshake?.knowsFeature(owner, features.release8) === true ? owner : sender;
+    return transfers?.isRemote(owner) !== true && handshake?.knowsFeature(owner, features.release8) === true;
   }
 
   async #completeHandover(): Promise<void> {
