@@ -32,15 +32,10 @@ export class Autoscaler {
     const hasBytes = loads.some(({ bytes }) => bytes !== undefined);
     if (loads.length > 0 && hasBytes !== this.#policies.knowsData) this.#policies = this.#newPolicies(hasBytes);
     const { knowsData, whole, byCentre } = this.#policies;
-    this.#floor.advance(wallMs, situation.floor);
+    this.#floor.advance(wallMs, situation.floor, situation.floorVersion);
     const decided = dataCentres.length === 0 ? whole.decide(situation) : byCentre.decide(situation, dataCentres);
-    const { members, rule, because, needed, hold, growth } = decided;
-    const decision: { -readonly [Field in keyof Decision]: Decision[Field] } = {
-      members: members + down,
-      rule,
-      because,
-    };
-    if (decided.dataCentres !== undefined) decision.dataCentres = decided.dataCentres;
+    const { members, needed, hold, growth, ...told } = decided;
+    const decision: { -readonly [Field in keyof Decision]: Decision[Field] } = { members: members + down, ...told };
     const cancelLeaves = leavesToCancel(decided, situation);
     if (cancelLeaves.length > 0) decision.cancelLeaves = cancelLeaves;
     if (!knowsData) return decision;

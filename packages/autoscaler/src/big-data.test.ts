@@ -82,6 +82,25 @@ describe('placement', () => {
     expect(run(70, nodesIn('abcaaaaaaabc', { gb: 1, load: 3.4 })).members).toBe(16);
   });
 
+  it('names the rack that lacks servers, and tries again after an hour, two hours, and so on', () => {
+    const run = watch();
+    const busy = { gb: 1, load: 2 };
+    expect(run(70, nodesIn('abc', busy)).racks).toBeUndefined();
+    expect(run(70, nodesIn('abcabab', busy))).toMatchObject({ members: 8, racks: ['c'] });
+    const waits = { rule: 'uneven', racks: ['c'], because: expect.stringContaining('such as c') as string };
+    expect(run(60 * minute, nodesIn('abcababa', busy))).toMatchObject({ members: 8, ...waits });
+    expect(run(2 * minute, nodesIn('abcababa', busy))).toMatchObject({ members: 9, racks: ['c'] });
+    expect(run(120 * minute, nodesIn('abcababaa', busy))).toMatchObject({ members: 9, ...waits });
+    expect(run(2 * minute, nodesIn('abcababaa', busy)).members).toBe(10);
+  });
+
+  it('names no rack if the busy node is in the largest, or if any rack would help', () => {
+    const slow = withLast(nodesIn('abca', { gb: 1 }), { diskLoad: 1 });
+    expect(watch()(70, slow)).toSatisfy(({ members, racks }: Decision) => members > 4 && !racks);
+    const wide = nodesIn('abcdabcdabc', { gb: 1, load: 9 });
+    expect(watch()(70, wide)).toSatisfy(({ members, racks }: Decision) => members > 11 && !racks);
+  });
+
   it.each([{ down: 1 }, { waitingFor: 'a node is silent' }])(
     'takes a node that returns for no new server: %j',
     (away) => {
@@ -143,6 +162,42 @@ describe('growth', () => {
     expect(watch({ outAfterMs: 60_000 })(70, loads).members).toBe(6);
   });
 
+  it('lets a high but bearable load last longer than a peak of ten minutes', () => {
+    const run = watch();
+    const loads = nodesIn('abc', { load: 2.1 });
+    expect(run(12 * minute, loads)).toMatchObject({ members: 3, hold: { by: 'delay', forMs: 70_000 } });
+    expect(run(2 * minute, loads).members).toBe(9);
+  });
+
+  it('does not wait that long for a load that keeps rising', () => {
+    const run = watch();
+    const sizes = Array.from({ length: 11 }, (_, at) => run(minute, nodesIn('abc', { load: 1 + at / 10 })).members);
+    expect(Math.max(...sizes)).toBeGreaterThan(3);
+  });
+
+  it.each<[string, Cluster, Partial<Situation>]>([
+    ['load', { gb: 1, load: 3 }, { down: 1 }],
+    ['load', { gb: 1, load: 3 }, { waitingFor: 'a node is silent' }],
+    ['bearable load', { load: 4 }, { down: 1 }],
+    ['data', { gb: 1500 }, { waitingFor: 'a node is silent' }],
+  ])('follows the %s while a node crashes again and again: %j, %j', (_, cluster, away) => {
+    const run = watch();
+    const loads = nodesIn('abcabc', cluster);
+    const sizes = Array.from({ length: 50 }, () => (run(10, loads.slice(1), away), run(10, loads).members));
+    expect(sizes.at(-1)).toBeGreaterThan(6);
+  });
+
+  it('takes neither the data of a crashing node nor the load during a long absence for a reason to grow', () => {
+    const [crashing, rebooting] = [watch(), watch()];
+    const loads = nodesIn('abcabc', { gb: 1300 });
+    const sizes = Array.from({ length: 20 }, () => [crashing(10, loads), crashing(10, loads.slice(1), { down: 1 })]);
+    expect(new Set(sizes.flat().map(({ members }) => members))).toEqual(new Set([6]));
+    rebooting(minute, loads);
+    const starved = loads.slice(1).map((load) => ({ ...load, overloaded: 1 }));
+    rebooting(5 * minute, starved, { down: 1, waitingFor: 'maintenance' });
+    expect(rebooting(10, loads).members).toBe(6);
+  });
+
   it('replaces a node with big data only after a long absence', () => {
     const run = watch();
     expect(run(10 * minute, nodesIn('ab'), { down: 1 })).toMatchObject({ members: 3, hold: { by: 'delay' } });
@@ -187,6 +242,15 @@ describe('during a move', () => {
     expect(run(1, nodesIn('abc'), { starting: 6, bounds: { minMembers: 3, maxMembers: 4 } }).members).toBe(4);
   });
 
+  it('withdraws the wish for servers that have not come, five minutes after the load, down to the minimum', () => {
+    const run = watch();
+    const late = { starting: 6 };
+    expect(run(hour, nodesIn('abc', { load: 2 }), late).members).toBe(9);
+    expect(run(5 * minute, nodesIn('abc', { load: 0.5 }), late).members).toBe(9);
+    expect(run(minute, nodesIn('abc', { load: 0.5 }), late)).toMatchObject({ members: 3, rule: 'spare' });
+    expect(run(10, nodesIn('abc'), { ...late, bounds: { minMembers: 5, maxMembers: 9 } }).members).toBe(5);
+  });
+
   it('takes neither the work of the move nor its doubled data for load', () => {
     const run = watch();
     const calm = nodesIn('abcabc', { load: 0.5 });
@@ -224,6 +288,19 @@ describe('shrinking', () => {
     expect(later(2, 'abc').members).toBe(3);
     expect(later(3, 'abcabc')).toMatchObject({ members: 5, floor: [] });
     expect(later(2, 'abcabc', quick).members).toBe(5);
+  });
+
+  it('lets a node leave below the floor if it relieves nobody', () => {
+    const floor = [{ members: 12, untilMs: 1000 * day }];
+    const sizes = ['abcaa', 'abcabc'].map((racks) => watch()(hour, nodesIn(racks, { gb: 20 }), { floor }).members);
+    expect(sizes).toEqual([4, 6]);
+  });
+
+  it('forgets its floor when the version changes', () => {
+    const run = watch();
+    run(70, nodesIn('abcabc', { gb: 20, load: 4 }));
+    expect(run(hour, nodesIn('abcabc', { gb: 20 })).hold?.by).toBe('floor');
+    expect(run(10, nodesIn('abcabc', { gb: 20 }), { floorVersion: 7 })).toMatchObject({ members: 5, floor: [] });
   });
 
   it('keeps no floor for small data or for a hot key', () => {
@@ -264,6 +341,14 @@ describe('in two data centres', () => {
     const leaving = (load: number) => withLast(nodesIn('abca', { load }), { leaving: 'automatic' });
     const loads = [...at('berlin', leaving(0)), ...at('paris', leaving(1.5))];
     expect(watch()(70, loads, { dataCentres: centres(), isMoving: true }).cancelLeaves).toEqual(['paris-node-4']);
+  });
+
+  it('a rack is named with its data centre, and servers that have not come are withdrawn', () => {
+    const run = watch();
+    const loads = (load: number) => [...at('berlin', nodesIn('abc')), ...at('paris', nodesIn('abcab', { load }))];
+    const late = { dataCentres: centres(1), starting: 1 };
+    expect(run(70, loads(1.5), late)).toMatchObject({ members: 9, dataCentres: ['paris'], racks: ['c'] });
+    expect(run(7 * minute, loads(0), late)).toMatchObject({ members: 8, rule: 'spare' });
   });
 
   it('the decision names the one whose servers are starting until they have joined', () => {

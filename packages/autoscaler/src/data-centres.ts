@@ -58,6 +58,7 @@ export class DataCentresPolicy {
     const growth = first && growthOf(first, members, maxMembers);
     const decision = {
       ...(first !== undefined && first.starting > 0 && { dataCentres: [first.name] }),
+      ...(first?.decision.racks !== undefined && chosen.rule !== 'bounds' && { racks: first.decision.racks }),
       ...chosen,
       ...(needed > Math.max(members, maxMembers) && { needed }),
       ...(growth !== undefined && { growth }),
@@ -94,6 +95,7 @@ export class DataCentresPolicy {
     if (isMissing && wanted < min) return { ...bounded, members: min, dataCentres: [busiest.name] };
     if (wanted > members) return { ...told(busiest), members: wanted, dataCentres: [busiest.name] };
     if (starting > 0 && members > max) return { ...bounded, members: Math.max(max, members - starting) };
+    if (starting > 0 && wanted < members && min < members) return { ...told(busiest), members: Math.max(min, wanted) };
     const change = describeChange(situation);
     const mayShrink = down === 0 && change === undefined;
     const large = idlestFirst.filter(({ surplus }) => surplus > 0);

@@ -10,10 +10,12 @@ export class Floor {
   /** No step is covered by another. The array is replaced only when it changes. */
   steps: readonly FloorStep[] = [];
   #wallMs = 0;
+  #version = 0;
 
-  /** Drops the steps that have ended, and adds those of other instances. */
-  advance(wallMs: number, stored: readonly FloorStep[] = []): void {
-    this.#wallMs = wallMs;
+  /** Drops the steps that have ended or belong to another version, and adds those of other instances. */
+  advance(wallMs: number, stored: readonly FloorStep[] = [], version = 0): void {
+    if (version !== this.#version) this.steps = [];
+    [this.#wallMs, this.#version] = [wallMs, version];
     const steps = this.steps;
     // A step can end later than a new one only if a clock was wrong.
     if (steps.some(({ untilMs }) => untilMs <= wallMs || untilMs > this.#newUntilMs + grainMs)) {

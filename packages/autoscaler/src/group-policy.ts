@@ -2,7 +2,7 @@
 import { Demand } from './demand.ts';
 import type { Floor } from './floor.ts';
 import { boundsOf, describeAverage, describeChange, type Group, plannedMembers, withinVacancies } from './group.ts';
-import { GrowRule } from './grow-rule.ts';
+import { GrowRule, neededRacks } from './grow-rule.ts';
 import { History, slotsToAdd } from './history.ts';
 import { delaysOf, growthMs } from './move-cost.ts';
 import type { Settled } from './options.ts';
@@ -23,6 +23,8 @@ export class GroupPolicy {
   /** The state in which the members have been measured, apart from the placement, and since when. */
   #state = '';
   #sinceMs = 0;
+  /** The part of the state that stays if a member fails, falls silent or returns. */
+  #shape = '';
 
   /** @param knowsData true if the loads have `bytes` */
   constructor(options: Settled, knowsData: boolean, floor: Floor, dataCentre?: string) {
@@ -47,7 +49,9 @@ export class GroupPolicy {
     if (waitingFor !== undefined) return { members: group.members, rule: 'waits', because: waitingFor };
     const decision = withinVacancies(this.#withinBounds(group), situation);
     const note = down === 0 ? '' : `; ${down === 1 ? '1 node is' : `${down} nodes are`} down`;
-    return Object.assign({}, decision, { because: decision.because + note }, this.#growthOf(decision, group));
+    const racks = decision.members > group.placement.members || decision.rule === 'uneven' ? neededRacks(group) : [];
+    const more = { because: decision.because + note, ...(racks.length > 0 && { racks }) };
+    return Object.assign({}, decision, more, this.#growthOf(decision, group));
   }
 
   #measure(situation: Situation): Group {
@@ -58,30 +62,34 @@ export class GroupPolicy {
     const state = `${down} ${starting > 0} ${isMoving} ${waitingFor === undefined}`;
     const hasChanged = known === undefined || state !== this.#state;
     const isStale = history.isStale(nowMs);
-    if (hasChanged) this.#sinceMs = nowMs;
+    const members = plannedMembers(situation);
+    const shape = waitingFor === undefined ? `${members + down} ${starting > 0} ${isMoving}` : this.#shape;
+    const blamesProcessor = targets.measures.includes('overloaded') && loads.some(({ overloaded }) => overloaded);
+    const measured = blamesProcessor ? loads.map(withoutEffectsOfOverload) : loads;
     if (hasChanged || isStale) {
       const keepsTotals = knowsData && !isStale;
-      history.clear();
+      // Otherwise a member that crashes again and again would never let a measurement end.
+      const isFlapping = shape === this.#shape && nowMs - this.#sinceMs <= options.outAfterMs;
+      if (keepsTotals && isFlapping) history.continueWith(measured);
+      else history.clear();
       if (!keepsTotals) this.#demand = new Demand(targets);
       this.#shrink.restart(placement, down, keepsTotals);
     }
-    this.#placement = placement;
-    this.#state = state;
-    const blamesProcessor = targets.measures.includes('overloaded') && loads.some(({ overloaded }) => overloaded);
-    const ended = history.record(nowMs, blamesProcessor ? loads.map(withoutEffectsOfOverload) : loads);
-    const demand = this.#demand;
-    demand.record(ended, situation);
+    if (hasChanged) this.#sinceMs = nowMs;
+    [this.#placement, this.#state, this.#shape] = [placement, state, shape];
+    const ended = history.record(nowMs, measured);
+    this.#demand.record(ended, situation);
     const group: Group = {
       options,
       targets,
       situation,
       history,
-      demand,
+      demand: this.#demand,
       placement,
       knowsData,
       delays: delaysOf(options, situation),
       slotMs: options.outAfterMs / slotsToAdd,
-      members: plannedMembers(situation),
+      members,
       isSettled: !isMoving && starting === 0,
     };
     if (ended !== undefined) {
@@ -110,6 +118,9 @@ export class GroupPolicy {
     if (added !== undefined) return added;
     if (allowed > members)
       return stay(group, { by: 'delay', because: 'a node that is down may return', forMs: missingInMs });
+    const enough = Math.max(minMembers, placement.members);
+    if (enough < members && this.#grow.needlessMs >= options.inAfterMs)
+      return { members: enough, rule: 'spare', because: 'the load has gone before the wanted servers came' };
     if (change !== undefined) return { members, rule: 'waits', because: change };
     if (members <= minMembers) {
       const isRaised = minMembers > (situation.bounds ?? options).minMembers;

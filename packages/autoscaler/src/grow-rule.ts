@@ -2,6 +2,7 @@
  * Asks for as many members as the load needs once a measure has been above its target for a while, unless more members
  * would not help. If moves are slow, it first waits to see whether a bearable load lasts.
  */
+import { totalOf } from './demand.ts';
 import { figures, inSeconds, ofOne, percent } from './describe.ts';
 import { describeAverage, type Group } from './group.ts';
 import { meanOf, type Slot, slotsToAdd, type Utilisation } from './history.ts';
@@ -12,6 +13,8 @@ import { symptoms, traffic } from './targets.ts';
 
 /** A shortage below a hundredth of one member's capacity does not count. */
 const minShortage = 0.01;
+/** A rack that could start no server may be able to after this time. The wait doubles, so useless servers do not pile up. */
+const firstRetryMs = 3_600_000;
 
 /** A period in which a measure was above its target on average. */
 interface Excess {
@@ -27,21 +30,27 @@ interface Excess {
 const noExcess: Excess = { slots: 0, ms: 0, latest: 0, bearableSlots: Number.POSITIVE_INFINITY };
 
 export class GrowRule {
+  /** For how long servers have been starting that the present members do not need. */
+  needlessMs = 0;
   /** The measures for which members were added as a trial, with their utilisation before that. */
   readonly #trials = new Map<Measure, Utilisation>();
   readonly #excesses = new Map<Measure, Excess>();
-  /** The size to which the excesses refer. */
+  /** The size to which the excesses refer, with the members that are down. */
   #members = 0;
   /** The placement when nothing moved last, and the number of members that were down and so are missing from it. */
   #settled: { readonly placement: Placement; readonly down: number } | undefined;
   /** True if the last servers have joined the wrong racks. The next ones may too, so a prediction would only waste more. */
   #hasGrownInVain = false;
+  /** The trials that were repeated since the racks became uneven, and when the last one failed. */
+  #retries: { readonly count: number; failedAtMs?: number } = { count: 0 };
 
   record(slot: Slot, group: Group): void {
-    const { targets, demand, delays, options, members, isSettled, slotMs } = group;
-    this.#recordRacks(group);
-    if (members !== this.#members) this.#excesses.clear();
-    this.#members = members;
+    const { targets, demand, delays, options, placement, situation, members, isSettled, slotMs } = group;
+    const fits = (measure: Measure): boolean =>
+      demand.average(measure) * placement.at(placement.members).busiest <= 1 && slot[measure].peak <= 1;
+    this.needlessMs = members > placement.members && targets.measures.every(fits) ? this.needlessMs + slotMs : 0;
+    // The loads may lack members that are silent.
+    if (situation.waitingFor === undefined) this.#recordMembers(group);
     for (const measure of targets.traffic) {
       const before = this.#excesses.get(measure) ?? noExcess;
       const mean = utilisationAt(demand.totals(measure).at(-1) ?? 0, measure, group);
@@ -64,15 +73,16 @@ export class GrowRule {
     return largest;
   }
 
-  #recordRacks({ placement, situation: { down = 0, waitingFor }, isSettled }: Group): void {
-    // The loads may lack members that are silent.
-    if (waitingFor !== undefined) return;
+  #recordMembers({ placement, situation: { down = 0 }, members, isSettled }: Group): void {
+    if (members + down !== this.#members) this.#excesses.clear();
+    this.#members = members + down;
     const before = this.#settled ?? { placement, down };
     // A member that fails or returns says nothing about the racks of new servers.
     if (placement.members + down !== before.placement.members + before.down) {
       // Servers join in any order, so only a finished change can have been in vain.
       const canTell = down === before.down && (isSettled || this.#hasGrownInVain);
       this.#hasGrownInVain = canTell && placement.hasGrownInVain(before.placement);
+      if (placement.lackingRacks().length === 0) this.#retries = { count: 0 };
     }
     if (isSettled) this.#settled = { placement, down };
   }
@@ -80,28 +90,29 @@ export class GrowRule {
   /** Returns what this measure alone asks for, or undefined if it is within its target and its limit. */
   #judge(measure: Measure, group: Group): Decision | undefined {
     const { targets, history, demand, placement, situation, options, members, isSettled } = group;
+    const isTraffic = traffic.includes(measure);
     // A move doubles data on the disks, and slows requests.
-    if (!(traffic.includes(measure) ? demand.isFull : isSettled && history.isFull)) return undefined;
+    if (!(isTraffic ? demand.isFull : isSettled && history.isFull)) return undefined;
     const limit = targets.limitOf(measure);
-    const total = demand.average(measure);
+    // The others take over the requests of a member that is down, but not its data.
+    const total = isTraffic ? demand.average(measure) : totalOf(history.recent, measure, situation.loads);
     const isAbove = (each: number): boolean => utilisationAt(each, measure, group) > 1;
-    const excess = (members === this.#members && this.#excesses.get(measure)) || noExcess;
-    const recurs = group.knowsData && excess.slots >= 2 * slotsToAdd;
-    const isHigh = isAbove(total) && (recurs || demand.totals(measure).every(isAbove));
+    const excess = (members + (situation.down ?? 0) === this.#members && this.#excesses.get(measure)) || noExcess;
+    const recurs = isTraffic ? excess.slots >= 2 * slotsToAdd : history.lasted((slot) => slot[measure].mean > 1);
+    const isHigh = isAbove(total) && ((group.knowsData && recurs) || demand.totals(measure).every(isAbove));
     if (!isHigh && !(isSettled && history.lasted((slot) => slot[measure].peak > limit))) {
       const isCalm = (slot: Slot): boolean => slot[measure].mean <= 1 && slot[measure].peak <= limit;
-      if (this.#trials.has(measure) && isSettled && history.lasted(isCalm)) this.#trials.delete(measure);
+      if (!this.#hasGrownInVain && isSettled && history.lasted(isCalm)) this.#trials.delete(measure);
       return undefined;
     }
     const described = isHigh ? describeTotal(total, measure, group) : describeBusiest(measure, group);
     const because = `${described} for ${inSeconds(options.outAfterMs)}`;
-    const { hotSpot } = situation;
-    if (hotSpot !== undefined && isHot(measure, group)) {
+    if (situation.hotSpot !== undefined && isHot(measure, group)) {
       this.#excesses.delete(measure);
-      const cause = `${hotSpot.name} gets ${percent(hotSpot.share)} of the requests`;
+      const cause = `${situation.hotSpot.name} gets ${percent(situation.hotSpot.share)} of the requests`;
       return { members, rule: 'hot', because: `${because}, but more servers would not help: ${cause}` };
     }
-    const hold = traffic.includes(measure) ? holdOf(excess, group) : undefined;
+    const hold = isTraffic ? holdOf(excess, group) : undefined;
     if (hold !== undefined) {
       // Cancelling a leave costs little, so that does not wait.
       const leavers = situation.loads.filter(({ leaving }) => leaving === 'automatic').length;
@@ -112,8 +123,9 @@ export class GrowRule {
     // The cause may be one slow disk or one greedy client. Without this check, it would grow the cluster to its maximum.
     const isTrial = !isHigh || measure === 'refused' || this.#hasGrownInVain;
     if (isTrial && !this.#tryMore(measure, group)) {
-      const advice = this.#hasGrownInVain
-        ? 'more servers help only in the smallest racks, and the last ones joined another'
+      const [rack] = neededRacks(group);
+      const advice = rack
+        ? `more servers help only in the smallest racks, such as ${rack}, and the last ones joined another`
         : 'more servers would not help: the last one did not';
       return { members, rule: 'uneven', because: `${because}, but ${advice}` };
     }
@@ -124,19 +136,30 @@ export class GrowRule {
 
   /**
    * Notes a trial. Returns false instead if the last one failed: as many members are above the limit as before, and the
-   * busiest one got less than half of the relief that even load would give.
+   * busiest one got less than half of the relief that even load would give. If a rack lacks servers, a later trial may succeed.
    */
-  #tryMore(measure: Measure, { history, targets }: Group): boolean {
-    const now = history.recent[measure];
+  #tryMore(measure: Measure, group: Group): boolean {
+    const now = group.history.recent[measure];
     const before = this.#trials.get(measure) ?? now;
     const overloaded = ({ members }: Utilisation): number =>
-      members.filter((each) => each > targets.limitOf(measure)).length;
+      members.filter((each) => each > group.targets.limitOf(measure)).length;
     const expected = before.members.length / now.members.length;
-    const hasFailed =
-      expected < 1 && overloaded(now) >= overloaded(before) && now.peak > (before.peak * (1 + expected)) / 2;
-    if (!hasFailed) this.#trials.set(measure, now);
-    return !hasFailed;
+    const isUnrelieved = overloaded(now) >= overloaded(before) && now.peak > (before.peak * (1 + expected)) / 2;
+    // After a server in the wrong rack, any relief is noise.
+    if (expected < 1 && (isUnrelieved || (this.#hasGrownInVain && neededRacks(group).length > 0))) {
+      const dueMs = (this.#retries.failedAtMs ??= group.situation.nowMs) + firstRetryMs * 2 ** this.#retries.count;
+      if (group.situation.nowMs < dueMs || neededRacks(group).length === 0) return false;
+      this.#retries = { count: this.#retries.count + 1 };
+    }
+    this.#trials.set(measure, now);
+    return true;
   }
+}
+
+/** The racks that lack servers, and have a member above a target. */
+export function neededRacks({ placement, history: { recent }, targets, situation }: Group): string[] {
+  const busy = situation.loads.filter((_, at) => targets.measures.some((each) => (recent[each].members[at] ?? 0) > 1));
+  return placement.lackingRacks().filter((name) => busy.some(({ rack }) => rack === name));
 }
 
 /** True if the hot spot alone keeps its owners above the target, and all other members are within it. */
@@ -156,10 +179,13 @@ function utilisationAt(total: number, measure: Measure, { placement, members, ta
   return Math.max(total / capacity, isLeaving ? (total * busiest) / targets.limitOf(measure) : 0);
 }
 
-function holdOf({ ms, latest, bearableSlots }: Excess, { delays }: Group): Hold | undefined {
-  if (ms >= delays.toleratedMs || bearableSlots < slotsToAdd) return undefined;
+function holdOf({ slots, ms, latest, bearableSlots }: Excess, { delays, options, slotMs }: Group): Hold | undefined {
+  // Until its integral is capped, a ramp has averaged half of its latest excess, and a flat peak all of it. Only a peak may end soon.
+  const isRamp = ms < delays.toleratedMs + options.outAfterMs && ms < 0.6 * latest * slots * slotMs;
+  const [missingMs, earlyMs] = [delays.toleratedMs - ms, isRamp ? 0 : delays.lastingMs - slots * slotMs];
+  if ((missingMs <= 0 && earlyMs <= 0) || bearableSlots < slotsToAdd) return undefined;
   const because = 'the nodes can bear this load, and it may end before a move would';
-  return { by: 'delay', because, ...(latest > 0 && { forMs: Math.round((delays.toleratedMs - ms) / latest) }) };
+  return { by: 'delay', because, ...(latest > 0 && { forMs: Math.round(Math.max(missingMs / latest, earlyMs)) }) };
 }
 
 function describeTotal(total: number, measure: Measure, group: Group): string {

@@ -38,25 +38,30 @@ export class History {
     this.#recent = undefined;
   }
 
+  /** Goes on with other members. The earlier slots still count for {@link lasted}, and the current one ends on time. */
+  continueWith(loads: readonly MemberLoad[]): void {
+    [this.#sums, this.#samples, this.#recent] = [this.#targets.utilisationsOf(loads), 1, undefined];
+  }
+
   /** True if there was a gap in the calls, so that the slots are stale. */
   isStale(nowMs: number): boolean {
     return nowMs >= this.#until + this.#slotMs;
   }
 
-  /** Call {@link clear} first if the members have changed. @returns the slot that has just ended, if one has */
+  /** Call {@link clear} or {@link continueWith} first if the members have changed. @returns the slot that has just ended, if one has */
   record(nowMs: number, loads: readonly MemberLoad[]): Slot | undefined {
-    const targets = this.#targets;
     const ended = this.#samples > 0 && nowMs >= this.#until ? this.#current() : undefined;
     if (ended !== undefined) {
       if (this.#slots.push(ended) > slotsToAdd) this.#slots.shift();
       this.#samples = 0;
-      this.#recent = this.#slotOf(this.#slots.length, (measure) => {
+      const alike = this.#slots.filter((slot) => measures.some((each) => slot[each].members.length === loads.length));
+      this.#recent = this.#slotOf(alike.length, (measure) => {
         const sums = loads.map(() => 0);
-        for (const slot of this.#slots) addTo(sums, slot[measure].members);
+        for (const slot of alike) addTo(sums, slot[measure].members);
         return sums;
       });
     }
-    const sample = targets.measures.map((measure) => targets.utilisationsOf(measure, loads));
+    const sample = this.#targets.utilisationsOf(loads);
     if (this.#samples === 0) [this.#sums, this.#until] = [sample, nowMs + this.#slotMs];
     else this.#sums.forEach((sums, at) => addTo(sums, sample[at] ?? []));
     this.#samples += 1;

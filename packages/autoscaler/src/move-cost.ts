@@ -8,6 +8,8 @@ import { minMoveShare } from './targets.ts';
 export interface Delays {
   /** A bearable load adds members once its excess over the target, multiplied by its duration, has reached this. */
   readonly toleratedMs: number;
+  /** Unless it keeps rising, it must also have lasted this long, however high it is. */
+  readonly lastingMs: number;
   /** How long a member may be down before a server is wanted for the minimum. */
   readonly replaceAfterMs: number;
   /** How long fewer members must have been enough for the requests. */
@@ -20,6 +22,7 @@ const minuteMs = 60_000;
 const defaultBytesPerSecond = 150e6;
 /** A longer wait would use up the headroom that a rising load needs during the move. */
 const maxToleratedMs = 5 * minuteMs;
+const maxLastingMs = 13 * minuteMs;
 const maxReplaceAfterMs = 30 * minuteMs;
 const maxShrinkAfterMs = 24 * 60 * minuteMs;
 /** A move that takes no longer than the start of a server needs no floor. */
@@ -33,6 +36,7 @@ export function delaysOf(options: Settled, situation: Situation): Delays {
   const memberMs = allMs / Math.max(1, loads.length);
   return {
     toleratedMs: isOutGiven ? 0 : Math.min(maxToleratedMs, Math.max(0, memberMs / 4 - outAfterMs)),
+    lastingMs: isOutGiven ? 0 : Math.min(maxLastingMs, memberMs / 4 - outAfterMs),
     replaceAfterMs: isOutGiven ? outAfterMs : Math.min(maxReplaceAfterMs, Math.max(outAfterMs, memberMs)),
     // A wrong leave costs two moves.
     shrinkAfterMs: isInGiven ? 0 : Math.min(maxShrinkAfterMs, 2 * memberMs),

@@ -39,6 +39,7 @@ export class Placement {
   readonly #idealCopies: IdealCopies;
   readonly #sizes = new Map<number, Size>();
   readonly #leaves = new Map<boolean, Leave>();
+  #withLargerRack: Size | undefined;
 
   constructor(situation: Situation) {
     this.#loads = situation.loads.map((load) => ({ ...load }));
@@ -93,6 +94,15 @@ export class Placement {
   hasGrownInVain(before: Placement): boolean {
     if (this.members <= before.members || this.#rackGap() <= Math.max(1, before.#rackGap())) return false;
     return this.at(this.members).busiest * rounding >= before.at(before.members).busiest;
+  }
+
+  /** The racks that are smaller than the largest, if a server in that one would not relieve the busiest member. */
+  lackingRacks(): string[] {
+    const sizes = [...rackSizesOf(this.#staying)].sort((a, b) => a[1] - b[1]);
+    const [rack = '', most = 0] = sizes.at(-1) ?? [];
+    this.#withLargerRack ??= this.#sizeOf([...this.#staying, { id: 'new', weight: this.newWeight, rack }]);
+    const helps = this.#withLargerRack.busiest * rounding < this.at(this.members).busiest;
+    return helps ? [] : sizes.flatMap(([name, size]) => (size < most ? [name] : []));
   }
 
   /** @param mayBeAny true if the member may be in any rack */

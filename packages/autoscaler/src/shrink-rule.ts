@@ -87,7 +87,9 @@ export class ShrinkRule {
       // A short peak that recurs would bring the member back each time.
       longSlots > calmSlots ? this.#traffic.slotsUntil(longSlots, fraction, maxAfterwards / busiest, capacity) : 0,
     );
-    const floor = options.isInGiven ? undefined : this.#floor.above(this.#dataCentre, left);
+    // A member that relieves nobody would not help in the next peak either.
+    const isUseless = busiest <= placement.at(members).busiest * rounding;
+    const floor = options.isInGiven || isUseless ? undefined : this.#floor.above(this.#dataCentre, left);
     const delay = inWords(Math.max(options.inAfterMs, delays.shrinkAfterMs));
     this.#hasSpare = slots === 0 && floor === undefined;
     if (this.#hasSpare) {

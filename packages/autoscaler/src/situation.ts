@@ -99,6 +99,8 @@ export interface Situation {
   readonly moveBytesPerSecond?: number | undefined;
   /** The `floor` of earlier decisions, also of other instances. The policy merges it with its own. */
   readonly floor?: readonly FloorStep[] | undefined;
+  /** Whenever this number changes, the policy forgets its own floor. Default 0. */
+  readonly floorVersion?: number | undefined;
   /** The time for the floor, on a clock that all instances share. Default: `nowMs`. */
   readonly wallMs?: number | undefined;
 }
@@ -130,6 +132,8 @@ export interface Decision {
   readonly because: string;
   /** Where to add the members, or each data centre that can spare one, the idlest first. Absent if any place will do. */
   readonly dataCentres?: readonly string[];
+  /** The racks in which the load needs a server, the smallest first. Absent if any rack will do. */
+  readonly racks?: readonly string[];
   /** The names of the members whose automatic leave is to be cancelled. `members` counts them. */
   readonly cancelLeaves?: readonly string[];
   /** The `members` that the load needs, if `maxMembers` or `vacancies` allow only fewer. This field and the next ones need `bytes`. */

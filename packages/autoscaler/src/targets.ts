@@ -44,10 +44,9 @@ export class Targets {
     return value / this.#options[measure];
   }
 
-  utilisationsOf(measure: Measure, loads: readonly MemberLoad[]): number[] {
-    const utilisations: number[] = [];
-    for (const load of loads) utilisations.push(this.utilisationOf(measure, load[measure] ?? 0));
-    return utilisations;
+  /** For each measure, the utilisation of each member. */
+  utilisationsOf(loads: readonly MemberLoad[]): number[][] {
+    return this.measures.map((measure) => loads.map((load) => this.utilisationOf(measure, load[measure] ?? 0)));
   }
 
   valueAt(measure: Measure, utilisation: number): number {
