@@ -61,6 +61,8 @@ export interface ScalingSituation {
   /** The floor that the cluster has stored, and the time on its clock. */
   readonly floor?: readonly FloorStep[];
   readonly wallMs?: number;
+  /** Changes when an operator drops the floor. The policy must then forget its own. */
+  readonly floorVersion?: number;
 }
 
 export interface ScalingDecision

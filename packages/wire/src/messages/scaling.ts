@@ -48,6 +48,8 @@ export interface ScalingOutlook {
   readonly hold?: { readonly by: string; readonly because: string; readonly forMs?: number };
   /** A larger size, and how long the moves to it would take. */
   readonly growth?: { readonly members: number; readonly ms: number };
+  /** The racks in which the load needs a server. Needs the feature `release10`. */
+  readonly racks?: readonly string[];
 }
 
 /** Answers `load-told`. */
@@ -108,6 +110,7 @@ const outlook = struct<ScalingOutlook>({
     struct<NonNullable<ScalingOutlook['hold']>>({ by: text(64), because: text(1024), forMs: optional(quantity) }),
   ),
   growth: optional(struct({ members: quantity, ms: quantity })),
+  racks: trailing(list(text(64), 1024)),
 });
 
 const scalingTold = mapped<ScalingTold, Omit<ScalingTold, 'type'>>(

@@ -33,6 +33,7 @@ const outlook = record(
     floor: quantity,
     hold: record({ by: fc.string({ maxLength: 16 }), because: fc.string({ maxLength: 256 }) }, { forMs: quantity }),
     growth: record({ members: quantity, ms: quantity }),
+    racks: fc.array(fc.string({ maxLength: 16 }), { maxLength: 3 }),
   },
 );
 

@@ -14,6 +14,8 @@ export interface ScalingSettings {
   /** The ids of the leaving members whose leave the autoscaler may cancel. */
   readonly automaticLeaves: readonly string[];
   readonly floor: readonly FloorStep[];
+  /** The epoch in which an operator last dropped the floor, or 0. Every former leader remembers a floor, and must learn of this. */
+  readonly floorVersion: number;
 }
 
 const prefix = 'autoscaler:';
@@ -28,6 +30,7 @@ export function scalingSettingsOf(state: TopologyState): ScalingSettings {
     paused: valuesOf('paused').length > 0,
     automaticLeaves: valuesOf('leave').filter((id) => isLeaving(id, state)),
     floor: valuesOf('floor').flatMap((text) => readStep(text, state) ?? []),
+    floorVersion: Number(valuesOf('forgot')[0] ?? 0),
   };
 }
 
@@ -52,11 +55,12 @@ function readStep(text: string, state: TopologyState): FloorStep | undefined {
  */
 export function withScalingSettings(state: TopologyState, changed: Partial<ScalingSettings>): TopologyState {
   const { elastic = emptyElastic } = state;
-  const { bounds, paused, automaticLeaves, floor } = { ...scalingSettingsOf(state), ...changed };
+  const { bounds, paused, automaticLeaves, floor, floorVersion } = { ...scalingSettingsOf(state), ...changed };
   const room = roomForSettings(state);
   const required = [
     ...(bounds === undefined ? [] : [`bounds=${bounds.min}..${bounds.max}`]),
     ...(paused ? ['paused=true'] : []),
+    ...(floorVersion > 0 ? [`forgot=${floorVersion}`] : []),
     ...automaticLeaves.map((id) => `leave=${id}`),
   ];
   if (required.length > room) {

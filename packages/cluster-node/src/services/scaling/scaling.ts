@@ -49,6 +49,8 @@ export interface ScalingChange {
   /** `null` returns to the bounds of the policy. */
   readonly bounds?: ScalingBounds | null | undefined;
   readonly paused?: boolean | undefined;
+  /** `null` forgets the floor: earlier peaks no longer keep the cluster from shrinking. */
+  readonly floor?: null | undefined;
 }
 
 interface Timed<Value> {
@@ -119,16 +121,22 @@ export class Scaling implements Service {
     if (this.#decision === undefined) return reply(refusal('NOT_READY', 'this node has not decided anything yet'));
     const { dataCentres, outlook, ...told } = this.#decision.value;
     const places = dataCentres !== undefined && handshake.knowsFeature(from, features.release8) && { dataCentres };
-    const more = outlook !== undefined && handshake.knowsFeature(from, features.release9) && { outlook };
+    const { racks: _racks, ...withoutRacks } = outlook ?? {};
+    const known = handshake.knowsFeature(from, features.release10) ? outlook : outlook && withoutRacks;
+    const more = known !== undefined && handshake.knowsFeature(from, features.release9) && { outlook: known };
     reply({ type: 'scaling-told', ...told, ...places, ...more });
   }
 
   /**
    * Changes the autoscaler's settings for all members. New bounds and a pause are refused with MEMBERS_TOO_OLD while a
-   * member runs a release before 0.9.0, because it would ignore them as the leader.
+   * member runs a release before 0.9.0, because it would ignore them as the leader. Forgetting the floor needs 0.10.0.
    * @throws RangeError if the bounds are not whole numbers with 1 <= min <= max <= 1024
    */
-  change({ bounds, paused }: ScalingChange, timeoutMs: number, done: (result: TopologyChangeResult) => void): void {
+  change(
+    { bounds, paused, floor }: ScalingChange,
+    timeoutMs: number,
+    done: (result: TopologyChangeResult) => void,
+  ): void {
     const { agree, handshake } = this.#parts;
     if (bounds) checkBounds(bounds);
     const settings = {
@@ -136,12 +144,17 @@ export class Scaling implements Service {
       ...(paused !== undefined && { paused }),
     };
     const next = (current: TopologyState): TopologyState => {
-      const older = current.members.filter((member) => handshake.isAnyKnownWithout([member], features.release9));
-      if (older.length > 0 && (bounds || paused)) {
+      const [feature, release] = floor === null ? [features.release10, '0.10.0'] : [features.release9, '0.9.0'];
+      const older = current.members.filter((member) => handshake.isAnyKnownWithout([member], feature));
+      if (older.length > 0 && (bounds || paused || floor === null)) {
         const names = older.map(({ name }) => name).join(', ');
-        throw new RequestError('MEMBERS_TOO_OLD', `releases before 0.9.0 would ignore this: first upgrade ${names}`);
+        throw new RequestError(
+          'MEMBERS_TOO_OLD',
+          `releases before ${release} would ignore this: first upgrade ${names}`,
+        );
       }
-      const changed = withScalingSettings(current, settings);
+      const forgotten = floor === null && { floor: [], floorVersion: current.epoch + 1 };
+      const changed = withScalingSettings(current, { ...settings, ...forgotten });
       if (changed === current) return current;
       const { elastic = emptyElastic } = changed;
       // When the operator gets the answer, no size may be wanted that the settings rule out.

@@ -46,7 +46,7 @@ export function describeSituation(parts: SituationParts, known: Known): Describe
   const { clock, corrected, handshake, health, room, stateOf } = parts;
   const topology = parts.topology();
   const { state } = topology;
-  const { bounds, automaticLeaves, floor } = scalingSettingsOf(state);
+  const { bounds, automaticLeaves, floor, floorVersion } = scalingSettingsOf(state);
   const seesMoves = known.decidesDuringMoves && !handshake.isAnyKnownWithout(state.members, features.release9);
   const allDown = downMembers(state, stateOf);
   // A policy that knows no leaves still decides during a blocked one. If it counted that member, it would always want one more.
@@ -84,7 +84,7 @@ export function describeSituation(parts: SituationParts, known: Known): Describe
     ...(bounds && { bounds: { minMembers: bounds.min, maxMembers: bounds.max } }),
     ...centresIn(state, down, seesMoves ? known.starting : undefined),
     ...(seesMoves && { isMoving: moves !== undefined, starting: count, replicationFactors, idealCopies }),
-    ...(seesMoves && { floor, wallMs: corrected.wallMs() }),
+    ...(seesMoves && { floor, floorVersion, wallMs: corrected.wallMs() }),
   };
   return { situation, hotSpot };
 }

@@ -57,9 +57,9 @@ async function beginLeave(automatic: boolean): Promise<void> {
   await cluster.elapse(1500);
 }
 
-function pretendOlder(index: number): void {
+function pretendOlder(index: number, lacking: number = features.release9): void {
   const hello = nodeAt(index).hello('node');
-  for (const { node } of cluster.members) node!.checkHello({ ...hello, features: hello.features & ~features.release9 });
+  for (const { node } of cluster.members) node!.checkHello({ ...hello, features: hello.features & ~lacking });
 }
 
 describe('a leave when the load returns', () => {
@@ -175,6 +175,27 @@ it('gives the floor of each data centre to the next leader, also after all membe
   last = { ...last, floor: [] };
   await cluster.elapseUntil(() => last.floor?.length !== 0);
   expect(last.floor).toEqual(floor);
+});
+
+it('tells the racks that need a server to the members that know the field', async () => {
+  await start(3);
+  pretendOlder(2, features.release10);
+  decision = { members: 3, racks: ['c'], needed: 4 };
+  await cluster.elapse(3000);
+  expect([0, 1, 2].map((index) => scaling(index).decision?.racks)).toEqual([['c'], ['c'], undefined]);
+  expect(scaling(2).decision?.needed).toBe(4);
+});
+
+it('forgets the floor, and tells the policy to forget its own, once all members can', async () => {
+  await start(3);
+  decision = { members: 3, floor: [{ members: 9, untilMs: 1e12 }] };
+  await cluster.elapseUntil(() => last.floor?.length === 1);
+  decision = { members: 3 };
+  const { topology } = (await change({ floor: null })) as { topology: { epoch: number } };
+  await cluster.elapse(2000);
+  expect(last).toMatchObject({ floor: [], floorVersion: topology.epoch });
+  pretendOlder(2, features.release10);
+  expect(await change({ floor: null })).toMatchObject({ outcome: 'refused', error: { code: 'MEMBERS_TOO_OLD' } });
 });
 
 it('shows only the floor of the data centres that it has now', async () => {

@@ -6,13 +6,13 @@ import type { ScalingTold, TopologyMember, TopologyState } from '@kv/wire';
 import type { ScalingOutlook } from '@kv/wire/internal';
 import type { Uses } from '../../base/basics.ts';
 import type { FloorStep, ScalingDecision, ScalingPorts, ScalingSituation } from '../../base/scaling-ports.ts';
-import { shorten } from '../../base/shorten.ts';
 import type { TopologyChanger } from '../../cluster/consensus/topology-changer.ts';
 import { emptyElastic } from '../../cluster/topology/next-ring.ts';
 import { scalingSettingsOf, withScalingSettings } from '../../cluster/topology/scaling-settings.ts';
 import { withLeavesCancelled } from '../rebalance/automatic-leaves.ts';
 import { hasBlockedMoves } from '../room/blocked-moves.ts';
 import { countStaying, describeSituation, downMembers, type Known, type SituationParts } from './situation.ts';
+import { chooseSize, pendingSize, type Size } from './wanted-size.ts';
 
 export interface SizeLeaderParts extends SituationParts, Uses<'faults' | 'log'> {
   readonly agree: TopologyChanger['agree'];
@@ -20,7 +20,6 @@ export interface SizeLeaderParts extends SituationParts, Uses<'faults' | 'log'> 
 }
 
 export type Decided = Omit<ScalingTold, 'type'>;
-type Size = Pick<Decided, 'members' | 'rule' | 'because' | 'dataCentres'>;
 
 interface Outcome {
   /** 0 if the cluster has the size that it wants. */
@@ -29,10 +28,7 @@ interface Outcome {
   readonly floor: readonly FloorStep[] | undefined;
 }
 
-/** If the wanted number is not reached within this time, the leader decides again. */
-const wantedTimeoutMs = 900_000;
 const agreeWithinMs = 2000;
-const noShrinking = { rule: 'waits', because: 'replicas wait for disk space, so no node may leave' };
 
 export class SizeLeader {
   readonly #parts: SizeLeaderParts;
@@ -67,39 +63,27 @@ export class SizeLeader {
     const { policy, acts, decidesDuringMoves = false } = ports;
     const { faults, room, stateOf, topology } = this.#parts;
     const { state } = topology();
-    const { wanted } = state.elastic ?? emptyElastic;
-    const { paused } = scalingSettingsOf(state);
     const members = countStaying(state);
-    // A higher number has counted the members that were down. It is too high once one of them returns or is removed.
+    const agreed = { members, wanted: state.elastic?.wanted ?? 0, paused: scalingSettingsOf(state).paused };
     const hasReturned = this.#countedDown.some(({ id }) => stateOf(id) === 'alive');
-    const isTooHigh = (hasReturned || members < this.#members) && wanted > members;
-    // Operators may have added more members than were wanted.
-    const isOutdated = isTooHigh || (this.#members <= wanted && wanted < members);
-    this.#members = members;
-    // A member that has restarted does not know why the number was wanted.
-    const pending = last?.members === wanted && wanted !== members && !isOutdated && !paused ? last : undefined;
-    const count = pending === undefined ? 0 : Math.max(0, wanted - members);
-    const starting = { count, dataCentre: pending?.dataCentres?.[0] };
+    const pending = pendingSize({ ...agreed, last, membersBefore: this.#members, hasReturned });
+    const starting = { count: Math.max(0, (pending?.members ?? 0) - members), dataCentre: pending?.dataCentres?.[0] };
     const { situation, hotSpot } = describeSituation(this.#parts, { loadOf, starting, decidesDuringMoves });
     const proposed = policy.decide(situation);
-    const isBlocked = proposed.members < members && hasBlockedMoves(topology(), room);
-    const latest = isBlocked ? { ...noShrinking, members } : sizeOf(proposed);
-    const isWaiting = situation.waitingFor !== undefined;
-    // While the policy has to wait, it may have counted only some of the members.
-    const chosen = isWaiting ? (pending ?? { ...latest, members }) : reconciled(latest, pending, members);
-    const size = paused ? pausedAt(members, chosen) : sizeOf(chosen);
+    const { size, wanted, kept, isTooLate } = chooseSize({
+      ...{ ...agreed, acts, pending, proposed },
+      wantedForMs: this.#noteWanted(state),
+      cancelLeaves: cancellable(proposed, situation),
+      isWaiting: situation.waitingFor !== undefined,
+      isBlocked: hasBlockedMoves(topology(), room),
+    });
+    this.#members = members;
     if (pending?.members !== size.members) this.#countedDown = downMembers(state, stateOf);
     this.#log(size, members, acts);
-    const isTooLate =
-      this.#noteWanted(state) >= wantedTimeoutMs && wanted > 0 && size.members === wanted && wanted !== members;
     // This recurs every second until the members have agreed that the number is no longer wanted.
-    if (acts && isTooLate) faults.report('autoscaler-not-followed', { members, wanted });
-    const names = acts && !paused && !isWaiting ? (proposed.cancelLeaves ?? []) : [];
-    const cancellable = situation.loads.flatMap(({ name, leaving }) => (leaving === 'automatic' ? [name] : []));
-    const kept = state.members.filter(({ name }) => names.includes(name) && cancellable.includes(name));
-    // A number is wanted only until it is reached. After that, operators may add and remove members freely.
-    const isWanted = acts && !isTooLate && size.members !== members + kept.length;
-    this.#agreeOn(state, { wanted: isWanted ? size.members : 0, kept, floor: acts ? proposed.floor : undefined }, size);
+    if (isTooLate) faults.report('autoscaler-not-followed', { members, wanted: agreed.wanted });
+    const staying = state.members.filter(({ name }) => kept.includes(name));
+    this.#agreeOn(state, { wanted, kept: staying, floor: acts ? proposed.floor : undefined }, size);
     const outlook = outlookOf(proposed, size, situation);
     return { acts, ...size, ...(size.rule === 'hot' && hotSpot && { hotSpot }), ...(outlook && { outlook }) };
   }
@@ -138,28 +122,16 @@ export class SizeLeader {
   }
 }
 
-function sizeOf({ members, rule, because, dataCentres }: Size): Size {
-  return { members, rule, because, ...(dataCentres && { dataCentres }) };
-}
-
-/** Returns the decision that counts, if an earlier one has not been carried out yet. */
-function reconciled(latest: Size, pending: Size | undefined, members: number): Size {
-  if (pending === undefined) return latest;
-  // Until a member starts to leave, the load may shift to the data centre that could spare it.
-  if (pending.members < members) return latest.members === pending.members && !latest.dataCentres ? pending : latest;
-  // The wanted number cannot say that the missing servers belong to different data centres.
-  const isElsewhere = latest.members > pending.members && latest.dataCentres?.[0] !== pending.dataCentres?.[0];
-  return latest.members === pending.members || isElsewhere ? pending : latest;
-}
-
-function pausedAt(members: number, unpaused: Size): Size {
-  const advice = unpaused.members === members ? '' : `, and would choose ${unpaused.members}: ${unpaused.because}`;
-  return { members, rule: 'paused', because: shorten(`the autoscaler is paused${advice}`) };
+/** A policy may name leaves that are not its own to cancel. */
+function cancellable({ cancelLeaves = [] }: ScalingDecision, { loads }: ScalingSituation): string[] {
+  return loads.flatMap(({ name = '', leaving }) =>
+    leaving === 'automatic' && cancelLeaves.includes(name) ? [name] : [],
+  );
 }
 
 /** A frame takes only finite numbers, and a move that cannot end has no duration. */
 function outlookOf(
-  { needed, floor = [], hold, growth, rule }: ScalingDecision,
+  { needed, floor = [], hold, growth, racks, rule }: ScalingDecision,
   size: Size,
   { dataCentres }: ScalingSituation,
 ): ScalingOutlook | undefined {
@@ -174,6 +146,7 @@ function outlookOf(
     ...(highest.size > 0 && { floor: [...highest.values()].reduce((sum, members) => sum + members) }),
     ...(hold !== undefined && rule === size.rule && Number.isFinite(hold.forMs ?? 0) && { hold }),
     ...(growth !== undefined && Number.isFinite(growth.ms) && { growth }),
+    ...(racks !== undefined && size.rule !== 'paused' && { racks }),
   };
   return Object.keys(outlook).length > 0 ? outlook : undefined;
 }
