@@ -149,6 +149,8 @@ tests:
       - { series: 'kv_autoscaler_nodes{job="stuck", instance="a", kind="wanted"}', values: '6+0x14 3 6+0x14 3 6+0x28' }
       - { series: 'kv_autoscaler_nodes{job="waves", instance="a", kind="present"}', values: '3+0x7 6+0x7 9+0x7 12+0x36' }
       - { series: 'kv_autoscaler_nodes{job="waves", instance="a", kind="wanted"}', values: '6+0x7 9+0x7 12+0x44' }
+      - { series: 'kv_autoscaler_racks_lacking{job="waves", instance="a"}', values: '0+0x9 1+0x4 0+0x45' }
+      - { series: 'kv_autoscaler_racks_lacking{job="uneven", instance="a"}', values: '1+0x60' }
       - { series: 'kv_autoscaler_nodes{job="down", instance="a", kind="present"}', values: '7+0x60' }
       - { series: 'kv_autoscaler_nodes{job="down", instance="a", kind="wanted"}', values: '7+0x60' }
       - { series: 'kv_autoscaler_nodes{job="down", instance="a", kind="needed"}', values: '7+0x60' }
@@ -161,6 +163,7 @@ tests:
         eval_time: 35m
         exp_samples:
           - { labels: '{alertname="KvAutoscalerAtMaximum", job="full"}', value: 1 }
+          - { labels: '{alertname="KvServersDoNotCome", job="uneven"}', value: 1 }
           - { labels: '{alertname="KvServersDoNotCome", job="stuck"}', value: 1 }
       - expr: count by (alertname, job) (ALERTS{alertstate="firing", job="stuck"})
         eval_time: 31m

@@ -95,9 +95,10 @@ groups:
           sum_over_time(max by (job) (kv_autoscaler_nodes{kind="wanted"}
           > bool ignoring (kind) kv_autoscaler_nodes{kind="present"})[15m:1m]) > 10
           unless on (job) kv_autoscaler_nodes{kind="present"} > min_over_time(kv_autoscaler_nodes{kind="present"}[15m])
+          or sum_over_time(max by (job) (kv_autoscaler_racks_lacking > bool 0)[15m:1m]) > 10
         labels: { severity: warning }
         annotations:
-          summary: 'the cluster has wanted more servers for ten minutes, and none has joined'
+          summary: 'the cluster has needed more servers for ten minutes, and none has joined where it needs them'
           runbook: docs/operations/autoscaling.md#see-why-the-size-stays
 
       - alert: KvReadsFail

@@ -26,6 +26,15 @@ it('names a shortage first, and leaves that may be cancelled', () => {
   ]);
 });
 
+it('names the racks that need a server, and the command that forgets the floor', () => {
+  expect(describe({ decision: { members: 9, racks: ['b', 'c'] } })).toEqual([
+    'the load needs a server in the rack b, and one in c',
+  ]);
+  expect(describe({ decision: { members: 6, hold: { by: 'floor', because: 'a peak' } } })).toEqual([
+    'the size stays: a peak; if that load will not return, run kv autoscaler forget',
+  ]);
+});
+
 it('gives no time for a hold without an end, and says nothing for an older node', () => {
   expect(describe({ decision: { members: 3, hold: { because: 'the minimum is 3 nodes' } } })).toEqual([
     'the size stays: the minimum is 3 nodes',

@@ -7,7 +7,10 @@ export interface ScalingDetails {
     | {
         readonly members: number;
         readonly needed?: number | undefined;
-        readonly hold?: { readonly because: string; readonly forMs?: number | undefined } | undefined;
+        readonly racks?: readonly string[] | undefined;
+        readonly hold?:
+          | { readonly by?: string; readonly because: string; readonly forMs?: number | undefined }
+          | undefined;
         readonly growth?: { readonly members: number; readonly ms: number } | undefined;
       }
     | undefined;
@@ -23,12 +26,14 @@ export function describeScaling(
   { decision, bounds, automaticLeaves = [] }: ScalingDetails,
   describeTime: (inMs: number) => string,
 ): string[] {
-  const { needed, hold, growth } = decision ?? {};
+  const { needed, racks = [], hold, growth } = decision ?? {};
   const lines = automaticLeaves.map((name) => `${name} is leaving, and stays if the load returns`);
+  if (racks.length > 0) lines.unshift(`the load needs a server in the rack ${racks.join(', and one in ')}`);
   if (needed !== undefined) lines.unshift(`the cluster needs ${needed} nodes, but may not have so many`);
   if (hold !== undefined) {
     const until = hold.forMs === undefined ? '' : ` for ${about(hold.forMs)}, until ${describeTime(hold.forMs)}`;
-    lines.push(`the size stays${until}: ${hold.because}`);
+    const advice = hold.by === 'floor' ? '; if that load will not return, run kv autoscaler forget' : '';
+    lines.push(`the size stays${until}: ${hold.because}${advice}`);
   }
   if (growth !== undefined) {
     const verb = growth.members === decision?.members ? 'takes' : 'would take';

@@ -1,31 +1,39 @@
-/** `kv autoscaler bounds`, `reset`, `pause` and `resume`. */
+/** `kv autoscaler bounds`, `reset`, `forget`, `pause` and `resume`. */
 import type { AutoscalerView } from '@kv/node/formats';
 import { askAny } from '../admin/ask.ts';
-import { findEndpoint } from '../admin/endpoint.ts';
+import { type Endpoint, findEndpoint } from '../admin/endpoint.ts';
 import type { Invocation, Report } from '../command-line/command.ts';
 import { CommandError, usageError } from '../terminal/command-error.ts';
+import { warn } from '../terminal/say.ts';
 
-type Change = 'bounds' | 'reset' | 'pause' | 'resume';
+type Change = 'bounds' | 'reset' | 'forget' | 'pause' | 'resume';
 
 interface AutoscalerCommand {
   readonly run: (invocation: Invocation<{ readonly ca?: string }>) => Promise<Report>;
 }
 
 const maxNodes = 1024;
+const confirmations: Partial<Record<Change, string>> = {
+  forget: 'the floor is forgotten, so earlier peaks no longer keep the cluster from shrinking',
+  resume: 'the autoscaler has resumed',
+};
 
 export function changing(change: Change): AutoscalerCommand {
   return {
     async run({ options, args: [typed = ''], kv }) {
       const body = bodyOf(change, typed);
-      const answer = await askAny(findEndpoint(options.ca), 'PATCH', '/v1/cluster/autoscaler', body).catch(explain);
-      const view = answer as AutoscalerView;
-      return { text: describe(view, kv).join('\n'), json: view };
+      const endpoint = findEndpoint(options.ca);
+      const asked = askAny(endpoint, 'PATCH', '/v1/cluster/autoscaler', body);
+      const view = (await asked.catch((error: CommandError) => explain(error, change))) as AutoscalerView;
+      if (change === 'bounds' || change === 'reset') await warnOfLowBounds(endpoint, view);
+      return { text: [confirmations[change] ?? [], describe(view, kv)].flat().join('\n'), json: view };
     },
   };
 }
 
 function bodyOf(change: Change, typed: string): object {
   if (change === 'reset') return { bounds: null };
+  if (change === 'forget') return { floor: null };
   if (change !== 'bounds') return { paused: change === 'pause' };
   const [min = 0, max = 0] = (/^(\d+)\.\.(\d+)$/.exec(typed) ?? []).slice(1).map(Number);
   if (min >= 1 && min <= max && max <= maxNodes) return { bounds: { min, max } };
@@ -33,9 +41,21 @@ function bodyOf(change: Change, typed: string): object {
   throw usageError(`the bounds must be ${form}, got ${JSON.stringify(typed)}`);
 }
 
-function explain(error: CommandError): never {
-  if (error.code !== 'METHOD_NOT_ALLOWED') throw error;
-  throw new CommandError('this node runs a release before 0.9.0: upgrade all nodes first', 'MEMBERS_TOO_OLD');
+function explain(error: CommandError, change: Change): never {
+  const isUnknownField = change === 'forget' && error.code === 'MALFORMED_BODY';
+  if (error.code !== 'METHOD_NOT_ALLOWED' && !isUnknownField) throw error;
+  const release = change === 'forget' ? '0.10.0' : '0.9.0';
+  throw new CommandError(`this node runs a release before ${release}: upgrade all nodes first`, 'MEMBERS_TOO_OLD');
+}
+
+async function warnOfLowBounds(endpoint: Endpoint, { bounds }: AutoscalerView): Promise<void> {
+  // The bounds are set by now, so the command has succeeded whether or not a node answers this.
+  const status = await askAny(endpoint, 'GET', '/v1/cluster/status').catch(() => ({}));
+  const { keyspaces = [] } = status as { readonly keyspaces?: readonly { name: string; replicas: number }[] };
+  const [widest] = keyspaces.toSorted((a, b) => b.replicas - a.replicas);
+  if (bounds === undefined || widest === undefined || bounds.min >= widest.replicas) return;
+  const { name, replicas } = widest;
+  warn(`the keyspace ${name} has ${replicas} replicas, so the cluster keeps at least ${replicas} nodes`);
 }
 
 function describe({ bounds, paused, decision }: AutoscalerView, kv: string): string[] {

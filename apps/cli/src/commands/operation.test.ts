@@ -45,6 +45,20 @@ it('shows the ring, the autoscaler, metrics and readiness', async () => {
   expect(await kv(`ready 127.0.0.1:${source.cluster.ports[1]}`)).toContain('serves');
 });
 
+it('changes the settings of the autoscaler, and says what it has done', { tags: 'thorough' }, async () => {
+  const stderr = vi.spyOn(process.stderr, 'write').mockReturnValue(true);
+  onTestFinished(() => void vi.restoreAllMocks());
+  const warned = () =>
+    stderr.mock.calls.map(([text]) => String(text)).filter((text) => text.includes('keeps at least'));
+  await kv('autoscaler bounds 3..6');
+  expect(warned()).toEqual([]);
+  expect(await kv('autoscaler bounds 1..2')).toContain('the bounds are 1 to 2 nodes');
+  expect(warned()).toEqual([expect.stringContaining('has 3 replicas, so the cluster keeps at least 3 nodes')]);
+  await kv('autoscaler reset');
+  expect(await kv('autoscaler resume')).toContain('the autoscaler has resumed');
+  expect(await kv('autoscaler forget')).toContain('the floor is forgotten');
+});
+
 it('previews a move, makes it, and waits for its end', { tags: 'thorough' }, async () => {
   vi.spyOn(process.stderr, 'write').mockReturnValue(true);
   onTestFinished(() => void vi.restoreAllMocks());

@@ -1,7 +1,7 @@
 /** Decides which StatefulSet gets or loses pods, and which member leaves. */
 import { hostOf } from '../certificates/typed-server.ts';
 import { type ClusterSize, inWantedCentre, type Member, wantsFewer } from '../scaling/follow-cluster.ts';
-import { emptiest, fullest, type Place } from '../scaling/places.ts';
+import { emptiest, fullest, lacking, type Place } from '../scaling/places.ts';
 import { CommandError } from '../terminal/command-error.ts';
 
 /** The state of one StatefulSet at the last poll. */
@@ -57,11 +57,14 @@ export function nextSteps(found: readonly Pods[], size: ClusterSize): Step[] {
   const added = new Map<string, number>();
   const starting = zones.reduce((sum, zone) => sum + zone.starting, 0);
   for (let missing = wanted - members - starting; missing > 0; missing -= 1) {
-    const chosen = emptiest(wantedZones.map((zone) => ({ ...zone, live: zone.live + (added.get(zone.set) ?? 0) })));
-    if (chosen === undefined || chosen.isPaused === true) break;
+    const planned = wantedZones.map((zone) => ({ ...zone, live: zone.live + (added.get(zone.set) ?? 0) }));
+    // A zone that the load needs keeps its share of the new pods during a pause, and the others get theirs.
+    const needy = emptiest(lacking(planned, decision.racks));
+    const chosen = needy ?? emptiest(planned);
+    if (chosen === undefined || (chosen.isPaused === true && chosen !== needy)) break;
     added.set(chosen.set, (added.get(chosen.set) ?? 0) + 1);
   }
-  const grown = zones.filter(({ set }) => added.has(set));
+  const grown = zones.filter(({ set, isPaused }) => added.has(set) && isPaused !== true);
   return grown.map(({ set, replicas }) => ({ type: 'start', set, replicas: replicas + (added.get(set) ?? 0) }));
 }
 
@@ -85,6 +88,7 @@ function zoneOf(pods: Pods, size: ClusterSize): Zone {
     ...blocked,
     last,
     dataCentre: last?.dataCentre,
+    rack: last?.rack,
     live: alive - leaving + starting,
     down: own.size - alive,
   };

@@ -310,6 +310,23 @@ describe('the next step', () => {
     expect(nextSteps(sets, found)).toEqual(steps);
   });
 
+  it.each([
+    ['in the others after a failure', [], false, [start(4, 'kv-a'), start(4, 'kv-b')]],
+    ['in the zone that the load needs', ['c'], false, [start(3, 'kv-a'), start(3, 'kv-b'), start(3, 'kv-c')]],
+    ['only for the others while that zone pauses', ['c'], true, [start(3, 'kv-a'), start(3, 'kv-b')]],
+  ])('with zones is new pods %s', (_, racks, isPaused, steps) => {
+    const { members, scaling, ...found } = size('a-0 a-1 b-0 b-1 c-0', { wanted: 9 });
+    const inRacks = members.map((member) => ({ ...member, rack: member.name.split('-')[1] }));
+    const sets = [
+      { set: 'kv-a', replicas: 2, left: [] },
+      { set: 'kv-b', replicas: 2, left: [] },
+      { set: 'kv-c', replicas: 1, left: [], failedAt: 1, isPaused },
+    ];
+    const decision = { acts: true, because: 'load', racks };
+    const planned = nextSteps(sets, { ...found, members: inRacks, scaling: { ...scaling, decision } });
+    expect(planned).toEqual(steps);
+  });
+
   it('is none where no member is in a pod of the set: all pods would end', () => {
     const sets = [{ set: 'kv-a', replicas: 3, left: [] }];
     expect(() => nextSteps(sets, size('0 1 2'))).toThrow('no node has an address like kv-a-0.kv.default.svc');

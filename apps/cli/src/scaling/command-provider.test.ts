@@ -27,6 +27,7 @@ let [wanted, epoch, now] = [0, 0, 0];
 let said: string[];
 let left: string[];
 let dataCentres: string[] | undefined;
+let neededRacks: string[];
 
 beforeEach(async () => {
   root = mkdtempSync(join(tmpdir(), 'kv-scale-'));
@@ -34,7 +35,7 @@ beforeEach(async () => {
   await init(['one.test@a', 'two.test@b', 'three.test@c', '--out', folder]);
   members = ClusterFolder.open(folder).members.map((member) => ({ ...member, state: 'alive' }));
   [wanted, epoch, now, said, left] = [4, 1, 0, [], []];
-  dataCentres = undefined;
+  [dataCentres, neededRacks] = [undefined, []];
   servers = await ServerList.open(folder);
 });
 afterEach(async () => {
@@ -59,7 +60,7 @@ async function poll(times = 1): Promise<void> {
   const scaling = {
     members: members.length,
     wanted,
-    decision: { acts: true, because: 'load', ...(dataCentres && { dataCentres }) },
+    decision: { acts: true, because: 'load', racks: neededRacks, ...(dataCentres && { dataCentres }) },
   };
   const leave = async (name: string) => void left.push(name);
   for (let count = 0; count < times; count += 1)
@@ -167,7 +168,14 @@ it.each([
   expect(names()).toHaveLength(1);
 });
 
-it('tries another rack after two starts have failed in one', async () => {
+it.each([
+  ['tries another rack after two starts have failed in one', [], ['c', 'c', 'a']],
+  ['insists on the rack that the load needs', ['c'], ['c', 'c', 'c']],
+])('%s', async (_, needed, expected) => {
+  members.push(
+    ...members.slice(0, 2).map((each) => ({ ...each, name: `${each.name}-2`, address: `2.${each.address}` })),
+  );
+  [wanted, neededRacks] = [6, needed];
   open('exit 3');
   const racks = [];
   for (let attempt = 0; attempt < 3; attempt += 1) {
@@ -179,7 +187,7 @@ it('tries another rack after two starts have failed in one', async () => {
     await saying(`${name} is stopped`);
     now += 60_000;
   }
-  expect(racks).toEqual(['a', 'a', 'b']);
+  expect(racks).toEqual(expected);
 });
 
 it('ends a start command that hangs, with its children', async () => {

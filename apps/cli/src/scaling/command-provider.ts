@@ -15,7 +15,7 @@ import {
   wantsFewer,
 } from './follow-cluster.ts';
 import { OperatorCommand } from './operator-command.ts';
-import { emptiest, FailedPlaces, fullest, type Place } from './places.ts';
+import { emptiest, FailedPlaces, fullest, lacking, type Place } from './places.ts';
 import type { Server, ServerList } from './server-list.ts';
 
 export interface CommandProviderOptions {
@@ -126,7 +126,8 @@ export class CommandProvider implements Provider, AsyncDisposable {
 
   #start(size: ClusterSize): void {
     const { start, servers, say, now } = this.#options;
-    const { rack, dataCentre } = emptiest(inWantedCentre(this.#racks(), size)) ?? {};
+    const racks = inWantedCentre(this.#racks(), size);
+    const { rack, dataCentre } = emptiest(lacking(racks, size.scaling.decision?.racks)) ?? emptiest(racks) ?? {};
     const server = { name: `kv-${randomBytes(4).toString('hex')}`, rack, dataCentre, startedAt: now() };
     const { name } = server;
     servers.add(server);

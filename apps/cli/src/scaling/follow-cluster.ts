@@ -29,7 +29,13 @@ export interface ClusterSize {
     readonly wanted: number;
     /** The members whose leave the cluster may cancel. Absent before 0.9.0. */
     readonly automaticLeaves?: readonly string[];
-    readonly decision?: { readonly acts: boolean; readonly because: string; readonly dataCentres?: readonly string[] };
+    readonly decision?: {
+      readonly acts: boolean;
+      readonly because: string;
+      readonly dataCentres?: readonly string[];
+      /** The racks in which the load needs a server. Absent before 0.10.0. */
+      readonly racks?: readonly string[];
+    };
   };
 }
 

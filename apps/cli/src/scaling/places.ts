@@ -5,6 +5,7 @@ export interface Place {
   /** Without those that leave. */
   readonly live: number;
   readonly down: number;
+  readonly rack?: string | undefined;
   /** When a new server last failed to start there, from {@link FailedPlaces}. */
   readonly failedAt?: number | undefined;
 }
@@ -19,6 +20,16 @@ export function emptiest<Each extends Place>(places: readonly Each[]): Each | un
   const failed = ({ live, down }: Place): number => Number(live === 0 && down > 1);
   const turn = ({ failedAt = -1 }: Place): number => failedAt;
   return places.toSorted((a, b) => failed(a) - failed(b) || turn(a) - turn(b) || a.live - b.live || a.down - b.down)[0];
+}
+
+/**
+ * Returns the places in which the load needs a server, until they are as large as the others. The next server goes there even after
+ * failed starts, because it would relieve nobody elsewhere.
+ * @param racks the racks that the cluster names
+ */
+export function lacking<Each extends Place>(places: readonly Each[], racks: readonly string[] = []): Each[] {
+  const most = Math.max(...places.map(({ live }) => live));
+  return places.filter(({ rack, live }) => rack !== undefined && racks.includes(rack) && live < most);
 }
 
 /** Returns the place with the most live members; of equals, the last. */

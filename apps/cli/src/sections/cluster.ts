@@ -100,6 +100,15 @@ export const cluster: Section = {
       load: async () => (await import('../commands/change-autoscaler.ts')).changing('reset'),
     }),
     define({
+      name: 'autoscaler forget',
+      summary: 'forget the floor that earlier peaks have set',
+      forms: [''],
+      options: { ca },
+      args: [0, 0],
+      examples: [['', 'let the cluster shrink after a load test']],
+      load: async () => (await import('../commands/change-autoscaler.ts')).changing('forget'),
+    }),
+    define({
       name: 'autoscaler pause',
       summary: 'keep the present number of nodes',
       about: ['Joins and leaves that have begun go on. To stop their moves too, use kv plan pause.'],

@@ -1,4 +1,4 @@
-/** `GET /v1/cluster/autoscaler`: how many members the cluster wants, and why. `PATCH`: its bounds, and a pause. */
+/** `GET /v1/cluster/autoscaler`: how many members the cluster wants, and why. `PATCH`: its bounds, a pause, and its floor. */
 import type { IncomingMessage } from 'node:http';
 import type { HttpBindings } from '@hono/node-server';
 import type { ClusterNode, NodeStatus, TopologyChangeResult } from '@kv/cluster-node';
@@ -39,6 +39,9 @@ export const scalingSchema = z
         dataCentres: z.array(z.string()).readonly().optional().meta({
           description:
             'Where to add servers, or each data centre that can spare one, the idlest first. Absent: anywhere.',
+        }),
+        racks: z.array(z.string()).readonly().optional().meta({
+          description: 'The racks in which the load needs a server, the smallest first. Absent: any rack will do.',
         }),
         needed: z.number().optional().meta({ description: 'How many the load needs, if there may only be fewer.' }),
         floor: z.number().optional().meta({ description: 'The size that the peaks of the last days needed.' }),
@@ -95,6 +98,7 @@ const changeSchema = z.strictObject({
     .optional()
     .meta({ description: 'They override the option `--autoscale` of all nodes. `null` returns to the option.' }),
   paused: z.boolean().optional().meta({ description: 'While it is true, the cluster wants the size that it has.' }),
+  floor: z.null().optional().meta({ description: '`null` forgets the peaks of the last days.' }),
 });
 
 export interface ScalingRouteDependencies extends ActivityRouteDependencies {
@@ -150,7 +154,7 @@ export function addScalingRoute(
   app.patch(
     '/v1/cluster/autoscaler',
     describeRoute({
-      summary: 'Sets the bounds of the autoscaler, or pauses it',
+      summary: 'Sets the bounds of the autoscaler, pauses it, or forgets its floor',
       description: 'A setting that is left out stays. The next decision follows within a second.',
       operationId: 'changeAutoscaler',
       tags: ['cluster'],
