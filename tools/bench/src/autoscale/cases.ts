@@ -17,6 +17,8 @@ export interface Case {
   readonly gb?: (time: number) => number;
   /** True while the first node is down. */
   readonly isDown?: (time: number) => boolean;
+  /** In how many zones, from the first one on, a server can start. Default: in all. With 0, the servers wait. */
+  readonly openZones?: (time: number) => number;
 }
 
 /** True between these hours of each day. */
@@ -44,6 +46,12 @@ export const caseNames = [
   'filling',
   'still',
   'reboot',
+  'peaks',
+  'crashing',
+  'full-zone',
+  'no-servers',
+  'one-zone',
+  'one-zone-steady',
 ] as const;
 export type CaseName = (typeof caseNames)[number];
 
@@ -60,6 +68,20 @@ export const cases: Readonly<Record<CaseName, Case>> = {
   filling: { days: 30, load: () => 0.1, gb: (time) => 650 + (10 * time) / day },
   still: { days: 7, nodes: 6, load: () => 0.1, gb: () => 870 },
   reboot: { days: 1, load: () => 0.3, isDown: (time) => isBetween(time, 1, 1.1) },
+  peaks: { days: 7, nodes: 6, load: (time) => ((time + hour) % (6 * hour) < 10 * minute ? 4.2 : 0.85) },
+  crashing: { days: 1, nodes: 6, load: () => 4, isDown: (time) => time < 2 * hour && time % 20 === 10 },
+  'full-zone': {
+    days: 1,
+    load: (time) => (time < hour ? 0.4 : 4),
+    openZones: (time) => (isBetween(time, 1, 2) ? 2 : 3),
+  },
+  'no-servers': {
+    days: 1,
+    load: (time) => (isBetween(time, 1, 2) ? 2 : 0.3),
+    openZones: (time) => (time < 6 * hour ? 0 : 3),
+  },
+  'one-zone': { days: 14, load: (time) => 0.3 + 4 * officeHours(time), openZones: () => 1 },
+  'one-zone-steady': { days: 14, load: () => 2, openZones: () => 1 },
 };
 
 /** Reads a file with one line for each minute. @throws UsageError */

@@ -48,11 +48,11 @@ export class ModelCluster {
     this.isMoving = false;
   }
 
-  /** Lets the servers join that have booted. */
-  boot(time: number): void {
-    while ((this.starting[0] ?? Number.POSITIVE_INFINITY) <= time) {
+  /** Lets the servers join that have booted, each in the smallest of the first `openZones` zones. */
+  boot(time: number, openZones: number = this.#zones.length): void {
+    while (openZones > 0 && (this.starting[0] ?? Number.POSITIVE_INFINITY) <= time) {
       this.starting.shift();
-      this.#add();
+      this.#add(this.#zones.slice(0, openZones));
     }
   }
 
@@ -86,11 +86,13 @@ export class ModelCluster {
       this.starting.push(time + bootSeconds);
       this.counts.joins += 1;
     }
-    if (members < planned && this.starting.length === 0) this.#leave(gb);
+    if (members >= planned) return;
+    if (this.starting.length === 0) this.#leave(gb);
+    else this.counts.joins -= this.starting.splice(members - planned).length;
   }
 
-  #add(): void {
-    const rack = this.#zonesBySize()[0];
+  #add(zones = this.#zones): void {
+    const rack = this.#zonesBySize().find((zone) => zones.includes(zone));
     this.#made += 1;
     const server = { id: `node-${this.#made}`, weight: 1, ...(rack !== undefined && { rack }) };
     this.nodes.push({ ...server, share: 0, goal: 0, isLeaving: false });

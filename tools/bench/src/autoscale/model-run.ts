@@ -52,7 +52,7 @@ export function runModel(one: Case, setting: ModelSetting, watch?: (moment: Mome
   let floor: Decision['floor'];
   let [overloaded, overloadedLater, serverSteps, maxServers, maxDisk] = [0, 0, 0, 0, 0];
   for (let time = 0; time < steps * stepSeconds; time += stepSeconds) {
-    cluster.boot(time);
+    cluster.boot(time, one.openZones?.(time));
     const gb = one.gb?.(time) ?? setting.gb;
     const load = one.load(time) * (1 + noise * (random.next() / 2 ** 31 - 1));
     const hotLoad = one.hotLoad?.(time) ?? 0;

@@ -32,6 +32,12 @@ export const musts: readonly Must[] = [
       filling: { movedGb: 1500 },
       still: { movedGb: 0 },
       reboot: { movedGb: 0 },
+      peaks: { overloadMinutes: 0, joins: 3 },
+      crashing: { overloadMinutes: 0 },
+      'full-zone': { overloadMinutes: 0 },
+      'no-servers': { movedGb: 0 },
+      'one-zone': { meanServers: 10.5 },
+      'one-zone-steady': { meanServers: 18 },
     },
   ),
   // Without zones, no case may have more overload than it had with release 0.8.0.
