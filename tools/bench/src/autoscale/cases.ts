@@ -69,7 +69,7 @@ export const cases: Readonly<Record<CaseName, Case>> = {
   still: { days: 7, nodes: 6, load: () => 0.1, gb: () => 870 },
   reboot: { days: 1, load: () => 0.3, isDown: (time) => isBetween(time, 1, 1.1) },
   peaks: { days: 7, nodes: 6, load: (time) => ((time + hour) % (6 * hour) < 10 * minute ? 4.2 : 0.85) },
-  crashing: { days: 1, nodes: 6, load: () => 4, isDown: (time) => time < 2 * hour && time % 20 === 10 },
+  crashing: { days: 1, nodes: 6, load: () => 5.5, isDown: (time) => time % 20 === 10 },
   'full-zone': {
     days: 1,
     load: (time) => (time < hour ? 0.4 : 4),
