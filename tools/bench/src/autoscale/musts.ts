@@ -33,7 +33,7 @@ export const musts: readonly Must[] = [
       still: { movedGb: 0 },
       reboot: { movedGb: 0 },
       peaks: { overloadMinutes: 0, joins: 3 },
-      crashing: { overloadMinutes: 120 },
+      crashing: { overloadMinutes: 30 },
       'full-zone': { overloadMinutes: 150 },
       'no-servers': { movedGb: 0 },
       'one-zone': { meanServers: 10.5 },
