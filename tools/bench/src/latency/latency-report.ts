@@ -5,13 +5,23 @@ import { describeMachine, type Run } from '../report/describe.ts';
 import { formatMiB, formatNumber, markdownTable } from '../report/formatting.ts';
 import { drawChart, type Panel } from '../report/line-chart.ts';
 import { describeTargets, judge, type TargetResult } from '../report/targets.ts';
-import { type Condition, coldBudgetMib, conditionNames, pauseMs, sharedConditions, slowReadMs } from './latency-run.ts';
+import {
+  backupRateMib,
+  type Condition,
+  coldBudgetMib,
+  conditionNames,
+  pauseMs,
+  sharedConditions,
+  slowReadMs,
+} from './latency-run.ts';
 import { type LoadOutcome, type Operation, operations, type Percentile, percentiles } from './steady-load.ts';
 import { type SystemName, systemNames } from './store.ts';
 
 export interface Row extends LoadOutcome {
   readonly system: SystemName;
   readonly condition: Condition;
+  /** From 0 to 1. Reports of earlier releases lack it. */
+  readonly cpuBusy?: number;
 }
 
 export interface LatencyReport extends Run {
@@ -32,7 +42,8 @@ const conditionLabels: Readonly<Record<Condition, string>> = {
   cold: 'more data than memory',
   'slow-disk': `… one disk takes ${slowReadMs} ms`,
   restart: '… a node restarts',
-  backup: '… backups run',
+  'limited-backup': `… a backup runs with \`--rate ${backupRateMib}\``,
+  backup: '… backups run without a limit',
 };
 
 const systemLabels: Readonly<Record<SystemName, string>> = {
@@ -62,8 +73,10 @@ export function describeRow(row: Row): string {
     const times = [...shown.map((percentile) => percentilesUs[percentile]), maxUs];
     return `${operation} ${times.map((us) => formatNumber(us / 1000)).join(' / ')}`;
   });
-  return `${row.system}, ${row.condition}, ${Math.round(row.seconds)} s: p50 / p99 / p99.9 / max in ms: ${parts.join(', ')}`;
+  return `${row.system}, ${row.condition}, ${Math.round(row.seconds)} s: p50 / p99 / p99.9 / max in ms: ${parts.join(', ')}; CPUs busy: ${describeBusy(row)}`;
 }
+
+const describeBusy = ({ cpuBusy }: Row): string => (cpuBusy === undefined ? '' : `${Math.round(100 * cpuBusy)} %`);
 
 /** Markdown. It names every failed call, because a call that fails at once would improve the figures. */
 export function makeLatencyTable(report: LatencyReport): string {
@@ -75,6 +88,7 @@ export function makeLatencyTable(report: LatencyReport): string {
         index === 0 ? conditionLabels[condition] : '',
         systemLabels[row.system],
         ...cellsOf((operation, percentile) => row[operation].percentilesUs[percentile] / 1000),
+        describeBusy(row),
       ]),
   );
   const failedCalls = rows.flatMap(({ system, condition, failed }) =>
@@ -86,7 +100,7 @@ export function makeLatencyTable(report: LatencyReport): string {
     `Milliseconds at ${perSecond} calls per second, on ${report.startedAt.slice(0, 10)}. ` +
       (failedCalls.length === 0 ? 'No call failed.' : `Failed calls: ${failedCalls.join(', ')}.`),
     '',
-    ...markdownTable(['condition', 'system', ...columns], lines),
+    ...markdownTable(['condition', 'system', ...columns, 'CPUs busy'], lines),
     '',
     `Documents before compression: ${sizeOf(documents)} in memory, or ${sizeOf(coldDocuments)} with a budget of ` +
       `${coldBudgetMib} MiB and disk reads of ${readDelayMs} ms.`,

@@ -1,4 +1,5 @@
 /** Takes three nodes of one system through the conditions of the suite `latency`. */
+import { cpus } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { LocalCluster } from '@kv/local-cluster';
@@ -15,13 +16,14 @@ import type { SystemName } from './store.ts';
 /** All systems meet these, with data that fits into memory. */
 export const sharedConditions = ['healthy', 'pauses'] as const;
 /** Only our store meets these, with more data than its memory budget. */
-export const coldConditions = ['cold', 'slow-disk', 'restart', 'backup'] as const;
+export const coldConditions = ['cold', 'slow-disk', 'restart', 'limited-backup', 'backup'] as const;
 export const conditionNames: readonly Condition[] = [...sharedConditions, ...coldConditions];
 export type Condition = (typeof sharedConditions)[number] | (typeof coldConditions)[number];
 
 export const pauseMs = 100;
 export const slowReadMs = 60;
 export const coldBudgetMib = 64;
+export const backupRateMib = 16;
 
 export interface RunRequest {
   readonly system: SystemName;
@@ -36,9 +38,14 @@ export interface RunRequest {
   readonly signal: AbortSignal;
 }
 
+export interface Measured extends LoadOutcome {
+  /** The share of the time in which the machine's CPUs were busy or waited for the disk. */
+  readonly cpuBusy: number;
+}
+
 export interface RunListener {
   say(what: string): void;
-  measured(condition: Condition, outcome: LoadOutcome): void;
+  measured(condition: Condition, outcome: Measured): void;
   /** The run continues with the next condition. */
   failed(condition: Condition, error: unknown): void;
 }
@@ -78,6 +85,12 @@ export function runCold(request: RunRequest, listener: RunListener): Promise<voi
     const command = checkout === undefined ? unbundledCommand : commandProgram(checkout);
     const env = { ...process.env, KV_URL: `kv://${addresses.join(',')}` };
     const kv = (...args: string[]) => runProgram({ name: `kv ${args[0]}`, args: [command, ...args] }, env, signal);
+    let backups = 0;
+    const backUp = async (...options: string[]): Promise<void> => {
+      // Each backup gets an empty target, so that it copies every file.
+      const endsAt = performance.now() + seconds * 1000;
+      while (performance.now() < endsAt) await kv('backup', '--to', join(folder, `backup-${++backups}`), ...options);
+    };
     await measureEvents(request, listener, addresses, {
       cold: () => wait(seconds, signal),
       async 'slow-disk'() {
@@ -91,13 +104,9 @@ export function runCold(request: RunRequest, listener: RunListener): Promise<voi
         await Promise.allSettled([restarted, wait(seconds, signal)]);
         await restarted;
       },
-      async backup() {
-        // Each backup gets an empty target, so that it copies every file.
-        const endsAt = performance.now() + seconds * 1000;
-        for (let number = 1; performance.now() < endsAt; number++) {
-          await kv('backup', '--to', join(folder, `backup-${number}`));
-        }
-      },
+      // The command of a baseline may lack the option.
+      ...(checkout === undefined && { 'limited-backup': () => backUp('--rate', String(backupRateMib)) }),
+      backup: () => backUp(),
     });
   });
 }
@@ -118,12 +127,23 @@ async function measureEvents(
     if (event === undefined || !conditions.includes(condition)) continue;
     listener.say(condition);
     try {
-      listener.measured(condition, await client.during(event));
+      const [startMs, idleBefore] = [performance.now(), idleMs()];
+      const outcome = await client.during(event);
+      listener.measured(condition, {
+        ...outcome,
+        cpuBusy: 1 - (idleMs() - idleBefore) / (performance.now() - startMs),
+      });
     } catch (error) {
       signal.throwIfAborted();
       listener.failed(condition, error);
     }
   }
+}
+
+/** The mean of all CPUs, since the machine started. */
+function idleMs(): number {
+  const all = cpus();
+  return all.reduce((sum, { times }) => sum + times.idle, 0) / all.length;
 }
 
 /** Stops one process for {@link pauseMs} of each second. Each has an equal part of the time, so a leader has one too. */

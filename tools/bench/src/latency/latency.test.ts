@@ -12,7 +12,7 @@ function rowOf(system: SystemName, condition: Condition, tailMs: number, failed 
     const entries = percentiles.map((percentile) => [percentile, percentile < 99 ? 1000 : ms * 1000]);
     return { calls: 6000, maxUs: ms * 1000, percentilesUs: Object.fromEntries(entries) as Latencies['percentilesUs'] };
   };
-  return { system, condition, seconds: 30, failed, get: latencies(tailMs), put: latencies(2 * tailMs) };
+  return { system, condition, seconds: 30, cpuBusy: 0.4, failed, get: latencies(tailMs), put: latencies(2 * tailMs) };
 }
 
 const rows = [
@@ -31,7 +31,7 @@ describe('the report of latency', () => {
     .replace(/ +/g, ' ');
 
   it('has the milliseconds of each system, and our ratio to each other one', () => {
-    expect(text).toContain('| one node pauses | kv | 1.00 | 10.0 | 10.0 | 1.00 | 20.0 | 20.0 |');
+    expect(text).toContain('| one node pauses | kv | 1.00 | 10.0 | 10.0 | 1.00 | 20.0 | 20.0 | 40 % |');
     expect(text).toContain('| one node pauses | etcd | 1.00 | 0.13 | 0.13 | 1.00 | 0.13 | 0.13 |');
   });
 
