@@ -10,6 +10,8 @@ export interface KeyspaceOptions {
   readonly ca?: string;
   readonly keyspace: string;
   readonly timeout?: string;
+  /** Replaces the default timeout once the cluster has answered. */
+  readonly laterTimeoutMs?: number;
   readonly receipt?: boolean;
   readonly json?: boolean;
 }
@@ -37,6 +39,11 @@ export async function withKeyspace<Result>(
   let client: KvClient | undefined;
   try {
     client = await connect({ nodes, dataCentre, tls, token, timeoutMs });
+    if (timeoutMs === undefined && options.laterTimeoutMs !== undefined) {
+      // A timeout for each call would not do: only a client's default one leaves out the time in which nodes are busy.
+      await client.close();
+      client = await connect({ nodes, dataCentre, tls, token, timeoutMs: options.laterTimeoutMs });
+    }
     await prepare?.(client);
     const info = infoOf(options.keyspace, client);
     return await work({ keyspace: client.keyspace(info.name, { raw: true }), info, client });

@@ -277,6 +277,7 @@ export const data: Section = {
         },
         charset: text('NAME', 'the encoding, such as windows-1252, if it is not UTF-8 or UTF-16'),
         ...{ ...levels, ...cluster },
+        timeout: text('TIME', 'how long each request may take (default: 5s to connect, and 60s for a write)'),
       },
       args: [1, Infinity],
       examples: [

@@ -42,6 +42,12 @@ export interface ImportResult {
   readonly error: unknown;
 }
 
+/** The timeout of an import's writes without `--timeout`, so that it outlasts a restart. The client retries only where that is safe. */
+export const importTimeoutMs = 60_000;
+
+/** After Ctrl-C, the writes in flight get this long to end with a known outcome. */
+const graceMs = 5000;
+
 export class Importer {
   written = 0;
   #unknown = 0;
@@ -51,6 +57,8 @@ export class Importer {
   /** The failed write with the lowest line. */
   #failure: { readonly line: number; readonly error: unknown } | undefined;
   readonly #failed = new AbortController();
+  /** Ends the writes in flight. */
+  readonly #givenUp = new AbortController();
   readonly #inFlight = new InFlight();
   readonly #target: ImportTarget;
   readonly #seen = new SeenKeys();
@@ -67,8 +75,13 @@ export class Importer {
   /** Stops at the first failure. It returns when all its writes have ended. Call it for each file, until one fails. */
   async run(source: ImportSource, stopped: AbortSignal): Promise<ImportResult> {
     this.#lastLine = 0;
+    let grace: NodeJS.Timeout | undefined;
+    const giveUpSoon = (): void => void (grace = setTimeout(() => this.#givenUp.abort(stopped.reason), graceMs));
+    stopped.addEventListener('abort', giveUpSoon);
     const readError = await this.#addAll(source, stopped).catch((error: unknown) => error);
     await this.#inFlight.untilEmpty();
+    stopped.removeEventListener('abort', giveUpSoon);
+    clearTimeout(grace);
     const inputError: unknown = stopped.reason ?? readError;
     const stoppedAt = inputError instanceof BadLine ? Math.min(inputError.line, this.#lastLine + 1) : this.#lastLine;
     const { line = stoppedAt, error = inputError } = this.#failure ?? {};
@@ -124,21 +137,24 @@ export class Importer {
   async #write(line: number, key: Uint8Array, values: readonly ImportValue[]): Promise<void> {
     const { keyspace, info, options } = this.#target;
     const { w, level, sloppy } = options;
+    const { signal } = this.#givenUp;
+    // Otherwise each repetition of a key would wait for its own timeout.
+    if (this.#failure !== undefined && this.#failure.line < line) return;
     let isBegun = false;
     try {
       // With the same context, each value replaces what the key had before, and none replaces another.
-      const context = info.conflict === 'siblings' ? (await keyspace.getSiblings(key)).context : undefined;
+      const context = info.conflict === 'siblings' ? (await keyspace.getSiblings(key, { signal })).context : undefined;
       for (const { bytes, contentType, expiresAt } of values) {
         const ttlMs = expiresAt === undefined ? options.ttlMs : undefined;
         // Spread syntax would cost a tenth of the whole write.
-        await keyspace.set(key, bytes, { w, level, sloppy, contentType, context, expiresAt, ttlMs });
+        await keyspace.set(key, bytes, { w, level, sloppy, contentType, context, expiresAt, ttlMs, signal });
         isBegun = true;
       }
       this.written += 1;
     } catch (error) {
       if (isBegun || (error instanceof KvError && error.outcome === 'unknown')) this.#unknown += 1;
       if (this.#failure === undefined || line < this.#failure.line)
-        this.#failure = { line, error: atLine(line, error) };
+        this.#failure = { line, error: signal.aborted ? signal.reason : atLine(line, error) };
       this.#failed.abort();
     }
   }

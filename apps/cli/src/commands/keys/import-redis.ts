@@ -14,7 +14,7 @@ import { untilStopped } from '../../terminal/until-stopped.ts';
 import { BadLine } from '../../transfer/entries/bad-line.ts';
 import type { ImportEntry } from '../../transfer/entries/import-entry.ts';
 import { Notes } from '../../transfer/entries/notes.ts';
-import { Importer, type ImportResult, type ImportTarget } from '../../transfer/importer.ts';
+import { Importer, type ImportResult, type ImportTarget, importTimeoutMs } from '../../transfer/importer.ts';
 import { type RedisKey, RedisSource, readRedisAddress } from '../../transfer/redis-source.ts';
 import type { Options } from './import.ts';
 
@@ -38,7 +38,7 @@ export async function run({ options, args: [url = '', ...others] }: Invocation<O
   const result = isDryRun
     ? await copy(source, keys, { ...nowhere, info: { name, conflict: 'last-write-wins' }, prefix, isDryRun })
     : await withKeyspace(
-        { ...options, keyspace: name },
+        { ...options, keyspace: name, laterTimeoutMs: importTimeoutMs },
         ({ keyspace, info }) =>
           copy(source, keys, { keyspace, info, options: { ...levelsOf(options, info), ttlMs }, prefix, isDryRun }),
         (client) => createForRedis(client, name),

@@ -10,7 +10,7 @@ import { CommandError, usageError } from '../../terminal/command-error.ts';
 import { withProgress } from '../../terminal/progress.ts';
 import { warn } from '../../terminal/say.ts';
 import { untilStopped } from '../../terminal/until-stopped.ts';
-import { Importer, type ImportResult } from '../../transfer/importer.ts';
+import { Importer, type ImportResult, importTimeoutMs } from '../../transfer/importer.ts';
 import { readInputOptions, type TypedInputOptions } from '../../transfer/input-options.ts';
 import { describeNote, Notes } from '../../transfer/entries/notes.ts';
 import { readEntries } from '../../transfer/read-entries.ts';
@@ -48,7 +48,8 @@ export async function run(invocation: Invocation<Options>): Promise<Report> {
   const ttlMs = readTtl(options.ttl) ?? (isExport ? 0 : undefined);
   const prefix = Buffer.from(intact(options.prefix ?? '', 'a prefix must be text'));
   const inputs = findInputs(files);
-  const result = await withKeyspace({ ...options, keyspace: name }, ({ keyspace, info }) => {
+  const connection = { ...options, keyspace: name, laterTimeoutMs: importTimeoutMs };
+  const result = await withKeyspace(connection, ({ keyspace, info }) => {
     const importer = new Importer({ keyspace, info, options: { ...levelsOf(options, info), ttlMs }, prefix, isDryRun });
     return eachInput(inputs, importer, ({ file, label, notes }, source, stopped) => {
       const onBadLine = isDryRun || options['keep-going'] ? ({ message }: Error) => warn(label + message) : undefined;
