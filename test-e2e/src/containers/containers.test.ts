@@ -121,7 +121,7 @@ describe.skipIf(whyNot !== undefined)(`containers${whyNot ? ` (${whyNot})` : ''}
     expect(await run(container, ['kv-health'])).toBe('');
     const token = ['kv', 'token', 'create', 'web', '--allow', 'get,put shop'];
     expect(await run(container, token)).toMatch(/^export KV_URL=kvs:.* KV_TOKEN=kv_/m);
-    expect(await run(container, ['kv', 'backup', '--to', 'backups'])).toContain('of 3 members is in backups');
+    expect(await run(container, ['kv', 'backup', '--to', 'backups'])).toContain('of 3 nodes is in backups');
     const restore = ['kv', 'restore', '--from', 'backups', '--keyspace', 'default'];
     expect(await run(container, restore)).toContain('keyspace default is restored: 0 values');
     await stop(node);

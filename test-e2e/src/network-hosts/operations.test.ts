@@ -296,7 +296,7 @@ describe.skipIf(whyNot !== undefined)(`docs/operations${whyNot ? ` (${whyNot})` 
 
   it('backs up three servers, and restores everything into two others', async () => {
     const [backup = '', init = '', restore = '', replace = ''] = await blocksOf('backup');
-    expect(await type(ownMachine, backup)).toContain('of 3 members is in backups');
+    expect(await type(ownMachine, backup)).toContain('of 3 nodes is in backups');
     await Promise.all(nodes.map(stop));
     for (const host of servers) await rm(homeOf(host, '.data'), { recursive: true });
 

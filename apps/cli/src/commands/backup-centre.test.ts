@@ -61,7 +61,7 @@ it('a data centre is backed up while the other is down, and restored without the
 
 it('the nodes of other data centres hold their writes too, and are free for the next backup afterwards', async () => {
   const hold = vi.spyOn(source.cluster.node(2).member.copies, 'hold');
-  expect(await backUp('berlin', ...inBerlin)).toContain('of 2 members');
+  expect(await backUp('berlin', ...inBerlin)).toContain('of 2 nodes');
   expect(hold).toHaveBeenCalledOnce();
   await expect(backUp('paris', '--data-centre', 'paris')).rejects.toMatchObject(incomplete('default, locks'));
 });

@@ -23,7 +23,7 @@ it('a third data centre is copied too if it is a witness, or if another one is d
     async () => (await readStatus(endpoint)).members.filter(({ state }) => state === 'down').length === 2,
   );
   await kv.keyspace('locks').set('key', 'during');
-  expect(await backUp('outage')).toMatch(/of 3 members.*also has the nodes of rome/s);
+  expect(await backUp('outage')).toMatch(/of 3 nodes.*also has the nodes of rome/s);
 
   await Promise.all([cluster.startNode(2), cluster.startNode(3)]);
   await vi.waitUntil(async () => (await readStatus(endpoint)).members.every(({ state }) => state === 'alive'));

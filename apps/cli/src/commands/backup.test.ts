@@ -66,7 +66,7 @@ it('brings everything back into another cluster of another size', async () => {
   await kv.keyspace('counters').increment('visits', 5);
   for (const value of ['milk', 'bread']) await kv.keyspace('carts').set('ada', value, { expiresAt });
   await kv.keyspace('counters').set('mortal', 1, { expiresAt });
-  expect(await backUp()).toMatch(/^backup \S+ of 3 members is in /);
+  expect(await backUp()).toMatch(/^backup \S+ of 3 nodes is in /);
   await end();
 
   await begin(2);
@@ -302,7 +302,7 @@ it('an interrupted backup cannot be restored, and the next one continues it', { 
     const outcome = await backUp('--name', 'only').catch((error: Error) => error.message);
     spy.mockRestore();
     isWhole = outcome !== 'interrupted';
-    if (isWhole) expect(outcome).toContain('backup only of 3 members');
+    if (isWhole) expect(outcome).toContain('backup only of 3 nodes');
     else await expect(restoreFrom()).rejects.toThrow('has no backup');
   }
   expect(interrupted).toBeGreaterThan(3);

@@ -24,6 +24,7 @@ export const backups: Section = {
         keep: text('NUMBER', 'remove older backups, and keep this many; with --follow, this many days'),
         follow: flag('also copy what is written from then on, until you stop it'),
         'skip-verified': text('DURATION', 'skip the files that were verified within this time, such as 7d'),
+        rate: text('MIB', 'read at most this many MiB a second on each node, for copying and verifying together'),
         'encrypt-to': list('KEY', 'encrypt the backup for this public key; see kv backup key'),
         ...aws,
         verify: flag('make no backup, but do what kv backup verify does'),

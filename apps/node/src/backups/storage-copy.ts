@@ -40,6 +40,8 @@ interface Copy {
   /** By name. Undefined until it is complete. */
   files: ReadonlyMap<string, CopiedFile> | undefined;
   verified?: Promise<string[]>;
+  /** Aborts when the copy is removed. */
+  readonly removed: AbortController;
 }
 
 /** Writes wait at most this long. If copying all members takes longer, the backup begins again. */
@@ -79,7 +81,7 @@ export class StorageCopy {
     }
     // If this fails, the next copy removes the files, or the next start of the node.
     const expiry = setTimeout(() => void this.remove().catch(() => undefined), keptForMs).unref();
-    this.#current = { id, expiry, wasHeld: false, made: undefined, files: undefined };
+    this.#current = { id, expiry, wasHeld: false, made: undefined, files: undefined, removed: new AbortController() };
     // The storage makes one checkpoint at a time, and that of a failed try may be unfinished.
     await Promise.all(this.#unfinished.values());
   }
@@ -130,13 +132,16 @@ export class StorageCopy {
   /**
    * Starts to verify the files of the copy, unless that is under way.
    * @param skip the names of files that need no check; only the first call counts
+   * @param bytesPerSecond lowers the rate; only the first call counts
    * @returns a sentence for each damaged file; undefined if the verification goes on
    * @throws Problem UNKNOWN_BACKUP, NOT_FOUND
    */
-  async verify(id: string, skip: readonly string[] = []): Promise<string[] | undefined> {
+  async verify(id: string, skip: readonly string[] = [], bytesPerSecond?: number): Promise<string[] | undefined> {
     await this.list(id);
     const copy = this.#copyOf(id);
-    copy.verified ??= this.#copies().verify(new Set(skip));
+    // A slow verification would go on for hours after its backup, and keep old files and the next backup waiting.
+    const slow = bytesPerSecond === undefined ? undefined : { bytesPerSecond, ended: copy.removed.signal };
+    copy.verified ??= this.#copies().verify(new Set(skip), slow);
     return Promise.race([copy.verified, pause(answerWithinMs, undefined, { ref: false })]);
   }
 
@@ -156,6 +161,7 @@ export class StorageCopy {
   /** A copy that is still being made is removed as soon as it is complete. */
   remove(): Promise<void> {
     clearTimeout(this.#current?.expiry);
+    this.#current?.removed.abort(new Problem('UNKNOWN_BACKUP', 'the copy was removed while it was verified'));
     this.#current = undefined;
     return this.#removeFolders();
   }

@@ -2,6 +2,7 @@
 import { askMember } from '../../admin/ask.ts';
 import type { Endpoint } from '../../admin/endpoint.ts';
 import type { CommandError } from '../../terminal/command-error.ts';
+import { blame } from './member-failure.ts';
 import type { Member } from './members.ts';
 
 /** A member may have to flush its memtables before it answers. */
@@ -18,11 +19,11 @@ async function ask(endpoint: Endpoint, address: string, request: Parameters<type
     return await askMember(endpoint, address, request);
   } catch (error) {
     if ((error as CommandError).code === 'UNREACHABLE') silent.add(address);
-    throw error;
+    return blame(address)(error as CommandError);
   }
 }
 
-/** @throws CommandError if one of them refuses */
+/** @throws MemberFailure if one of them refuses, or does not answer */
 export async function askEach(
   endpoint: Endpoint,
   members: readonly Member[],

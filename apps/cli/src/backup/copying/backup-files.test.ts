@@ -122,7 +122,7 @@ describe('of a running node', () => {
       return name.includes('.run-') ? Promise.reject(new Error('interrupted')) : remove.call(this, name);
     });
     await expect(backUp('--name', 'second', '--keep', '1')).rejects.toThrow(
-      /^backup second of 1 members is in .*\nold backups are not removed: interrupted$/,
+      /^backup second of 1 node is in .*\nold backups are not removed: interrupted$/,
     );
     vi.restoreAllMocks();
     expect(await backUp('--name', 'third', '--keep', '1')).toContain('backup first is removed');
@@ -302,6 +302,16 @@ describe('of members that are not as they should be', () => {
     await expect(backUp('--name', 'next')).rejects.toThrow('start node-2 first');
   });
 
+  it('a node before 0.10.0 verifies without the limit of --rate, and the backup says so', async () => {
+    const [answer] = server.listeners('request');
+    server.removeAllListeners('request').on('request', (request, response) => {
+      const hasRate = request.url?.endsWith('/verify') && Number(request.headers['content-length']) > 0;
+      if (!hasRate) return void answer?.call(server, request, response);
+      response.writeHead(400).end('{"code":"MALFORMED_BODY"}');
+    });
+    expect(await backUp('--rate', '1')).toContain('node-1 verified its files without the limit of --rate');
+  });
+
   it('nothing is kept that was cut off or altered on its way', async () => {
     sent = Buffer.concat([Buffer.from('altered!'), digest]);
     await expect(backUp()).rejects.toThrow('a.run of node-1 was corrupted in transit');
@@ -440,7 +450,7 @@ describe('of members that are not as they should be', () => {
     server.on('request', ({ url }) => {
       if (url?.endsWith('/plan') && ++asked === 2) status.canLose = { availability: 0 };
     });
-    expect(await backUp()).toContain('of 1 members');
+    expect(await backUp()).toContain('of 1 node');
   });
 
   it('there is no backup without a member that has not handed over the last copy of a range', async () => {

@@ -17,7 +17,7 @@ export function describeBackup(target: Target, copied: CopiedCluster): string {
   const keys = document.uncovered?.length ? 'keys in its keyspaces' : 'keys';
   return [
     ...warnings,
-    `backup ${name} of ${present.length} members is in ${target.name}${document.encryptedFor ? ', encrypted' : ''}: ${files}`,
+    `backup ${name} of ${present.length} ${present.length === 1 ? 'node' : 'nodes'} is in ${target.name}${document.encryptedFor ? ', encrypted' : ''}: ${files}`,
     ...(skippedFiles === 0 ? [] : [`${skippedFiles} files were verified recently, and were skipped`]),
     ...(absent.length === 0 ? [] : [`without ${absent.join(', ')}: the others have replicas of all ${keys}`]),
     ...describeScope(document),

@@ -7,6 +7,7 @@ import type { Endpoint } from '../../admin/endpoint.ts';
 import { CommandError } from '../../terminal/command-error.ts';
 import { askEach, discardCopies, findSilent } from './ask-members.ts';
 import type { BackupDocument } from '../targets/backup-document.ts';
+import { MemberFailure } from './member-failure.ts';
 import { checkHandovers, type Member, type Members, readMembers, readStatus, unsettled } from './members.ts';
 
 interface Moment extends Pick<BackupDocument, 'partitions'> {
@@ -41,10 +42,22 @@ const maxBusyTries = 5;
 const firstPauseMs = 50;
 const longestPauseMs = 3200;
 
-/** Tries again while ranges are handed over. @throws CommandError */
-export async function copyAtOnce(endpoint: Endpoint, options: CopyAtOnceOptions): Promise<Copies> {
+/** The codes of requests that fail while a node restarts. */
+const outageCodes = ['UNREACHABLE', 'UNKNOWN_BACKUP', 'NOT_READY', 'MEMBER_DOWN'];
+/** Within this time a node that has stopped is back, or the cluster counts it as down. */
+const firstOutageMs = 10_000;
+/** A backup that has run for hours is worth more patience. */
+const laterOutageMs = 30_000;
+
+/**
+ * Tries again while ranges are handed over, and for a short time after a member has failed.
+ * @param isRepeated true if the backup begins again
+ * @throws CommandError
+ */
+export async function copyAtOnce(endpoint: Endpoint, options: CopyAtOnceOptions, isRepeated = false): Promise<Copies> {
   const { stopped, timeoutMs = 600_000, waiting } = options;
   const deadline = performance.now() + timeoutMs;
+  let outageEnd = isRepeated ? performance.now() + laterOutageMs : undefined;
   let busyTries = 0;
   const silent = new Set<string>();
   for (let pauseMs = firstPauseMs; ; pauseMs *= 2) {
@@ -56,11 +69,13 @@ export async function copyAtOnce(endpoint: Endpoint, options: CopyAtOnceOptions)
       return await tryOnce(connected, await reachMembers(connected, options.dataCentre, silent), options);
     } catch (error) {
       const { code, message } = error as CommandError;
+      if (error instanceof MemberFailure) outageEnd ??= performance.now() + firstOutageMs;
+      const isOutage = outageCodes.includes(code) && performance.now() < Math.min(outageEnd ?? 0, deadline);
       if (code === busy) busyTries += 1;
-      else if (code !== unsettled) throw error;
+      else if (code !== unsettled && !isOutage) throw error;
       if (busyTries >= maxBusyTries || performance.now() >= deadline)
         throw new CommandError(`${message}. Try again later`, code);
-      if (pauseMs === longestPauseMs) waiting?.(message);
+      if (pauseMs === longestPauseMs && !isOutage) waiting?.(message);
     } finally {
       agent.destroy();
     }

@@ -12,6 +12,7 @@ import {
 } from '../targets/backup-document.ts';
 import { type Copies, copyAtOnce, type CopyAtOnceOptions } from './copy-at-once.ts';
 import type { Encryption } from '../targets/encryption.ts';
+import { MemberFailure, waitForReturn } from './member-failure.ts';
 import { findLeavers, throughMembers } from './members.ts';
 import { removeFilesOf } from './remove-old.ts';
 import type { StoredFiles } from '../targets/stored-files.ts';
@@ -35,25 +36,37 @@ export interface CopyOptions extends CopyAtOnceOptions {
   readonly name: string;
   /** Called every ten seconds while files are copied, which may take hours. */
   readonly meanwhile?: ((copies: Copies) => Promise<unknown>) | undefined;
-  /** Called before the backup begins again with new copies, because a member has left. */
+  /** Called with a sentence when a member fails, and the backup waits for it. */
+  readonly interrupted?: ((reason: string) => void) | undefined;
+  /** How long it waits. Default: a minute. */
+  readonly returnMs?: number;
+  /** Called before the backup begins again with new copies, because a member has left or failed. */
   readonly restarting?: (() => Promise<void>) | undefined;
   readonly everyMs?: number;
   /** Files that were verified within this time are not read again. Default: 0. */
   readonly skipVerifiedMs?: number;
   readonly encryption?: Encryption | undefined;
+  /** Limits the reads on each member, and those of each member's files in the target. Default: no limit. */
+  readonly bytesPerSecond?: number | undefined;
 }
 
+/** For each member. So a backup outlasts a rolling upgrade and its rollback, but not a node that keeps failing. */
+const maxRestarts = 3;
+
 /**
- * A member that leaves takes its copy along, and no member waits for a backup. The backup then begins again at a later moment,
- * and copies only the files that are new since.
+ * A member that leaves or restarts loses its copy, and no member waits for a backup. The backup then begins again at a later
+ * moment, and copies only the files that are new since.
  * @throws CommandError: then the target has no description of this backup
  */
 export async function copyCluster(endpoint: Endpoint, target: Target, options: CopyOptions): Promise<CopiedCluster> {
   /** Whether each leaver had left at the last failure. It excuses one failure while it leaves, and one when it has left. */
   const leavers = new Map<string, boolean>();
+  /** By member id. */
+  const restarts = new Map<string, number>();
+  const { stopped, interrupted, returnMs = 60_000 } = options;
   let transfer: Transfer | undefined;
   for (let asked = endpoint; ; ) {
-    const copies = await copyAtOnce(asked, options);
+    const copies = await copyAtOnce(asked, options, transfer !== undefined);
     asked = throughMembers(endpoint, copies.present);
     transfer = new Transfer(asked, target, copies, options, transfer);
     try {
@@ -62,9 +75,23 @@ export async function copyCluster(endpoint: Endpoint, target: Target, options: C
       await removeFilesOf(target, [...leavers.keys()]).catch(() => undefined);
       return copied;
     } catch (error) {
-      const found = options.stopped?.aborted ? [] : await findLeavers(asked, copies.present);
-      if (found.every(({ id, hasLeft }) => leavers.get(id) === hasLeft)) throw error;
+      if (stopped?.aborted) throw error;
+      const found = await findLeavers(asked, copies.present);
+      if (found.every(({ id, hasLeft }) => leavers.get(id) === hasLeft)) {
+        const failed = copies.present.find(
+          ({ address }) => error instanceof MemberFailure && address === error.address,
+        );
+        if (failed === undefined || restarts.get(failed.id) === maxRestarts) throw error;
+        restarts.set(failed.id, (restarts.get(failed.id) ?? 0) + 1);
+        interrupted?.(
+          `${(error as Error).message}; the backup waits for ${failed.name}, begins again, and keeps its files`,
+        );
+        await waitForReturn(asked, failed, returnMs, stopped);
+        // If only the network failed, the member still has the old copy, and would refuse a new one.
+        for (const path of [`${copies.path}/log`, copies.path]) await discardCopies(asked, [failed], path);
+      }
       for (const { id, hasLeft } of found) leavers.set(id, hasLeft);
+      await transfer.ended();
       await options.restarting?.();
     }
   }
@@ -92,7 +119,7 @@ async function storeCopies(
     const scope = centre && { version: 3 as const, dataCentre: centre.name, uncovered: [...centre.uncovered] };
     const header = { format: 'kv-backup', ...version, ...scope, created, clusterId, founding, follows } as const;
     const contents = { ...header, partitions, keyspaces, absent: absent.length };
-    const [first] = await Promise.all([transfer.storeAll(copied), transfer.verifySources()]);
+    const [first] = await Promise.all([transfer.storeAll(copied), transfer.verifySources(copied)]);
     // The files may have taken hours: another command may have used the name meanwhile.
     await checkNameIsFree(target, name);
     isWritten = true;

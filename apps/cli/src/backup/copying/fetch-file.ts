@@ -12,7 +12,10 @@ import { splitAddress } from '@kv/node/formats';
 import { authOf, type Endpoint } from '../../admin/endpoint.ts';
 import { CommandError } from '../../terminal/command-error.ts';
 import type { Encryption } from '../targets/encryption.ts';
+import type { Pace } from '../targets/pace.ts';
 import type { Target } from '../targets/target.ts';
+import { explainNoSpace, isOutOfSpace } from '../targets/temporary-folder.ts';
+import { MemberFailure } from './member-failure.ts';
 
 export interface MemberFile {
   readonly member: { readonly name: string; readonly address: string };
@@ -25,6 +28,7 @@ export interface MemberFile {
   /** Ends the fetch. */
   readonly stopped?: AbortSignal;
   readonly encryption?: Encryption | undefined;
+  readonly pace?: Pace | undefined;
 }
 
 export interface FetchedFile {
@@ -52,12 +56,12 @@ export async function fetchFile(endpoint: Endpoint, file: MemberFile, target: Ta
     return await fetchTo(local, endpoint, file);
   } catch (error) {
     await rm(local, { force: true });
-    throw error;
+    throw target.isLocal ? error : explainNoSpace(error);
   }
 }
 
 async function fetchTo(local: string, endpoint: Endpoint, file: MemberFile): Promise<FetchedFile> {
-  const { member, name, bytes, stopped, encryption } = file;
+  const { member, name, bytes, stopped, encryption, pace } = file;
   const response = await getFrom(endpoint, file);
   const hash = createHash('sha256');
   const rest: Buffer[] = [];
@@ -69,6 +73,7 @@ async function fetchTo(local: string, endpoint: Endpoint, file: MemberFile): Pro
       left -= part.length;
       hash.update(part);
       yield part;
+      await pace?.(part.length);
       // An empty part would keep the whole piece in memory.
       if (part.length < piece.length) rest.push(piece.subarray(part.length));
     }
@@ -83,11 +88,12 @@ async function fetchTo(local: string, endpoint: Endpoint, file: MemberFile): Pro
       yield piece;
     }
   };
-  await pipeline(response, toLocal, createWriteStream(local)).catch(({ code, message }: NodeJS.ErrnoException) => {
+  await pipeline(response, toLocal, createWriteStream(local)).catch((error: NodeJS.ErrnoException) => {
     stopped?.throwIfAborted();
-    const isFull = code === 'ENOSPC' || code === 'EDQUOT';
-    const what = isFull ? 'this machine has no disk space for' : `${member.name} was cut off while it sent`;
-    throw new CommandError(`${what} ${name} (${message})`, code);
+    const { code, message } = error;
+    if (!isOutOfSpace(error))
+      throw new MemberFailure(member.address, `${member.name} was cut off while it sent ${name} (${message})`, code);
+    throw new CommandError(`this machine has no disk space for ${name} (${message})`, code);
   });
   const digest = hash.digest();
   if (!digest.equals(Buffer.concat(rest))) throw new CommandError(`${name} of ${member.name} was corrupted in transit`);
@@ -108,9 +114,9 @@ async function getFrom(
     request.on('error', reject).end();
   }).catch(({ message }: Error) => {
     stopped?.throwIfAborted();
-    throw new CommandError(`${address} does not answer: ${message}`, 'UNREACHABLE');
+    throw new MemberFailure(address, `${address} does not answer: ${message}`, 'UNREACHABLE');
   });
   if (response.statusCode === 200) return response;
   response.destroy();
-  throw new CommandError(`${address} answered ${response.statusCode} when asked for ${path}`);
+  throw new MemberFailure(address, `${address} answered ${response.statusCode} when asked for ${path}`);
 }

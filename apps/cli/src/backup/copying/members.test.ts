@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { areTooFewLeft } from './members.ts';
+import { areTooFewLeft, howToSave } from './members.ts';
 
 it.each([
   [{ mode: 'eventual', dataCentres: { berlin: 3, paris: 3 } }, 1],
@@ -16,4 +16,25 @@ it('the replicas of a second copied data centre count for a strong keyspace', ()
   const keyspace = { replicas: 7, mode: 'strong', dataCentres: { berlin: 3, paris: 2, rome: 2 } } as const;
   const isTooMuch = (damaged: number) => areTooFewLeft(keyspace, { damaged, absent: 0 }, ['berlin', 'rome']);
   expect([isTooMuch(1), isTooMuch(2)]).toEqual([false, true]);
+});
+
+it('while a data centre is down, the error says how to save the keyspaces that have a replica elsewhere', () => {
+  const statusWith = (state: string) => ({
+    members: [
+      { dataCentre: 'berlin', state: 'down' },
+      { dataCentre: 'berlin', state },
+      { dataCentre: 'paris', state: 'alive' },
+    ],
+  });
+  const keyspaces = [
+    { name: 'shop', mode: 'eventual' },
+    { name: 'far', mode: 'eventual', dataCentres: { berlin: 2 } },
+    { name: 'locks', mode: 'strong', dataCentres: { berlin: 2, paris: 1 } },
+  ];
+  expect(howToSave(statusWith('alive') as never, keyspaces as never)).toEqual([]);
+  expect(howToSave(statusWith('down') as never, keyspaces as never).slice(1)).toEqual([
+    '  kv export --keyspace shop --level one > shop.jsonl',
+    'a strong keyspace cannot be read without most of its replicas: locks',
+    'if berlin will not return, run kv remove --data-centre berlin, and then make a backup',
+  ]);
 });

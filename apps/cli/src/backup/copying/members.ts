@@ -24,6 +24,8 @@ interface Centre {
   readonly also: readonly string[];
   /** Names of the keyspaces that the copied members do not cover. */
   readonly uncovered: readonly string[];
+  /** Sentences that say how to save those of them that lack replicas because nodes are down. */
+  readonly remedy: readonly string[];
   /** The epoch in which that was judged. */
   readonly epoch: number;
   /** The members that are neither copied nor down. */
@@ -90,9 +92,13 @@ async function readCentre(endpoint: Endpoint, status: Status, name: string): Pro
   const absent = namesIn({ ...status, members: there }, 'down');
   const keyspaces = status.keyspaces.filter((keyspace) => !coverage.uncovered.includes(keyspace.name));
   const uncovered = coverage.uncovered.filter((keyspace) => !isRestoring({ name: keyspace }));
-  if (keyspaces.length === 0) throw tooFewIn(name, absent, uncovered);
+  const remedy = howToSave(
+    status,
+    status.keyspaces.filter((keyspace) => uncovered.includes(keyspace.name)),
+  );
+  if (keyspaces.length === 0) throw tooFewIn(name, absent, uncovered, remedy);
   const up = members.filter(({ state }) => state !== 'down');
-  const centre = { ...coverage, name, uncovered, others: up.filter((member) => !there.includes(member)) };
+  const centre = { ...coverage, name, uncovered, remedy, others: up.filter((member) => !there.includes(member)) };
   const present = up.filter((member) => there.includes(member));
   return { clusterId, founding, epoch, keyspaces, present, absent, centre };
 }
@@ -145,17 +151,55 @@ function helpersOf(name: string, { members }: Status): string[] {
 }
 
 /** @param absent the names of its members that are down */
-export function tooFewIn(dataCentre: string, absent: readonly string[], keyspaces: readonly string[]): CommandError {
+export function tooFewIn(
+  dataCentre: string,
+  absent: readonly string[],
+  keyspaces: readonly string[],
+  remedy: readonly string[] = [],
+): CommandError {
   const tooFew = `${dataCentre} has too few replicas of these keyspaces: ${keyspaces.join(', ')}`;
-  if (absent.length === 0) return new CommandError(tooFew, 'TOO_FEW_REPLICAS');
-  return new CommandError(`${tooFew}. Start ${absent.join(', ')} first`, 'MEMBER_DOWN');
+  if (absent.length === 0) return new CommandError([tooFew, ...remedy].join('\n'), 'TOO_FEW_REPLICAS');
+  return new CommandError([`${tooFew}. Start ${absent.join(', ')} first`, ...remedy].join('\n'), 'MEMBER_DOWN');
+}
+
+/**
+ * A backup promises every acknowledged write, which a minority of the replicas may lack. But while a data centre is down, that
+ * minority may be all that is left.
+ */
+export function howToSave({ members }: Pick<Status, 'members'>, keyspaces: Status['keyspaces']): string[] {
+  const up = new Set(members.filter(({ state }) => state !== 'down').map(({ dataCentre }) => dataCentre));
+  const dark = [...new Set(members.flatMap(({ dataCentre }) => dataCentre ?? []))].filter((name) => !up.has(name));
+  const surviving = keyspaces.filter(
+    ({ name, dataCentres }) =>
+      !isRestoring({ name }) && (dataCentres === undefined || Object.keys(dataCentres).some((each) => up.has(each))),
+  );
+  if (dark.length === 0 || surviving.length === 0) return [];
+  const exports = surviving
+    .filter(({ mode }) => mode !== 'strong')
+    .map(({ name }) => `  kv export --keyspace ${name} --level one > ${name}.jsonl`);
+  const strong = surviving.filter(({ mode }) => mode === 'strong').map(({ name }) => name);
+  const giveUp = dark.map((name) => `kv remove --data-centre ${name}`).join(' and ');
+  return [
+    ...(exports.length === 0
+      ? []
+      : ['the remaining replicas may lack the latest writes. To save what they have:', ...exports]),
+    ...(strong.length === 0
+      ? []
+      : [`a strong keyspace cannot be read without most of its replicas: ${strong.join(', ')}`]),
+    `if ${dark.join(' and ')} will not return, run ${giveUp}, and then make a backup`,
+  ];
 }
 
 async function explainShortage(endpoint: Endpoint, status: Status): Promise<CommandError> {
   const [down, suspect] = [namesIn(status, 'down'), namesIn(status, 'suspect')];
   const tooFew = 'too few replicas of some keys can be reached';
   if (suspect.length > 0) return new CommandError(`${tooFew}: ${suspect.join(', ')} did not answer lately`, unsettled);
-  if (down.length > 0) return new CommandError(`${tooFew}: start ${down.join(', ')} first`, 'MEMBER_DOWN');
+  if (down.length > 0) {
+    const up = withoutWitnesses(status.members).find(({ state }) => state !== 'down')?.dataCentre;
+    const isSiteDown = up !== undefined && howToSave(status, status.keyspaces).length > 0;
+    const remedy = isSiteDown ? `. To save what is left, add --data-centre ${up}` : '';
+    return new CommandError(`${tooFew}: start ${down.join(', ')} first${remedy}`, 'MEMBER_DOWN');
+  }
   const { state } = (await askAny(endpoint, 'GET', '/v1/cluster/plan')) as PlanView;
   if (state === 'paused')
     return new CommandError(`${tooFew}: resume the move, which replaces lost replicas`, 'TOO_FEW_REPLICAS');

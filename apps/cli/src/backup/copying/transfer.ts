@@ -1,6 +1,8 @@
 /** Brings the files of one backup from the members to the target, and verifies them in both places. */
 import { setMaxListeners } from 'node:events';
+import { tmpdir } from 'node:os';
 import { basename } from 'node:path/posix';
+import { diskSpaceOf } from '@kv/lsm-storage';
 import type { CopiedStorage } from '@kv/node/formats';
 import { askMember } from '../../admin/ask.ts';
 import type { Endpoint } from '../../admin/endpoint.ts';
@@ -9,7 +11,9 @@ import { type BackedUpMember, folderOf } from '../targets/backup-document.ts';
 import type { Copies } from './copy-at-once.ts';
 import type { Encryption } from '../targets/encryption.ts';
 import { fetchFile, oneConnection } from './fetch-file.ts';
-import { inParallel } from '../targets/in-parallel.ts';
+import { inParallel, SharedBytes } from '../targets/in-parallel.ts';
+import { type Pace, paceAt } from '../targets/pace.ts';
+import { blame } from './member-failure.ts';
 import { areTooFewLeft, type Member } from './members.ts';
 import { splitStoredName, stemOf, StoredFiles } from '../targets/stored-files.ts';
 import type { Target } from '../targets/target.ts';
@@ -17,6 +21,17 @@ import type { Target } from '../targets/target.ts';
 interface TransferOptions {
   readonly stopped?: AbortSignal | undefined;
   readonly encryption?: Encryption | undefined;
+  readonly bytesPerSecond?: number | undefined;
+}
+
+/** The most temporary space for the files in progress, of all members together. */
+const maxTemporaryBytes = 2 ** 30;
+/** Each member gets at least this much. A larger file than its share goes alone. */
+const minTemporaryBytes = 16 * 2 ** 20;
+
+interface Verification {
+  readonly done: boolean;
+  readonly damage: readonly string[];
 }
 
 type CopiedFile = CopiedStorage['files'][number];
@@ -39,7 +54,12 @@ export class Transfer {
   readonly #encryption: Encryption | undefined;
   readonly #failed = new AbortController();
   readonly #over: AbortSignal;
-  readonly #startMs = Date.now();
+  /** For a member's sending, and again for its verification: together they read at the rate of the backup. */
+  readonly #halfRate: number | undefined;
+  readonly #startMs: number;
+  readonly #storing: Promise<unknown>[] = [];
+  /** By member id: the stems of the files that the member has found intact, also in earlier tries. */
+  readonly #checked: Map<string, ReadonlySet<string>>;
   /** By member id, and by the name of the file on the node. */
   readonly #skipped = new Map<string, Map<string, SkippedFile>>();
   /** The ids of the members that found no corruption. */
@@ -50,10 +70,13 @@ export class Transfer {
     endpoint: Endpoint,
     target: Target,
     copies: Copies,
-    { stopped, encryption }: TransferOptions,
+    { stopped, encryption, bytesPerSecond }: TransferOptions,
     before?: Transfer,
   ) {
-    this.files = before?.files ?? new StoredFiles(target);
+    this.files = before?.files ?? new StoredFiles(target, bytesPerSecond);
+    this.#halfRate = bytesPerSecond && Math.ceil(bytesPerSecond / 2);
+    this.#startMs = before === undefined ? Date.now() : before.#startMs;
+    this.#checked = before === undefined ? new Map<string, ReadonlySet<string>>() : before.#checked;
     this.newFiles = before?.newFiles ?? 0;
     this.newBytes = before?.newBytes ?? 0;
     this.#endpoint = endpoint;
@@ -68,6 +91,11 @@ export class Transfer {
   /** Ends all requests: otherwise the process would wait until the other members have sent their files. */
   abort(reason: unknown): void {
     this.#failed.abort(reason);
+  }
+
+  /** Resolves when the uploads have ended that went on after a failure. Another try then finds their files. */
+  async ended(): Promise<void> {
+    await Promise.allSettled(this.#storing);
   }
 
   /** Excludes files from verification. @param recent the times of their last verification, by path in the target */
@@ -100,13 +128,19 @@ export class Transfer {
 
   /** Fetches every file that the target does not have intact. @param copied in the order of the members */
   storeAll(copied: readonly CopiedStorage[]): Promise<BackedUpMember[]> {
-    return this.#forEachMember((member, index) => this.#store(member, copied[index] as CopiedStorage));
+    const spare = this.#target.isLocal ? Infinity : Math.min(maxTemporaryBytes, diskSpaceOf(tmpdir()).free / 2);
+    const share = Math.max(minTemporaryBytes, spare / copied.length);
+    return this.#forEachMember((member, index) => {
+      const stored = this.#store(member, copied[index] as CopiedStorage, new SharedBytes(share));
+      this.#storing.push(stored);
+      return stored;
+    });
   }
 
   /** @throws CommandError if so many members have damaged files that some keys may have no intact copy */
-  async verifySources(): Promise<void> {
+  async verifySources(copied: readonly CopiedStorage[]): Promise<void> {
     const { absent, keyspaces, centre } = this.#copies;
-    const found = await this.#forEachMember((member) => this.#damageAt(member));
+    const found = await this.#forEachMember((member, index) => this.#damageAt(member, copied[index]?.files ?? []));
     const damaged = found.filter((damage) => damage.length > 0).length;
     const centres = centre === undefined ? [] : [centre.name, ...centre.also];
     const endangered = keyspaces.find((each) => areTooFewLeft(each, { damaged, absent: absent.length }, centres));
@@ -127,7 +161,7 @@ export class Transfer {
   }
 
   /** While the member sends one file, the target stores and verifies the earlier ones. */
-  async #store(member: Member, { sequence, files }: CopiedStorage): Promise<BackedUpMember> {
+  async #store(member: Member, { sequence, files }: CopiedStorage, space: SharedBytes): Promise<BackedUpMember> {
     const folder = folderOf(member);
     const known = new Map<string, string[]>();
     for (const stored of await this.#target.list(folder)) {
@@ -135,24 +169,23 @@ export class Transfer {
       known.set(stem, [...(known.get(stem) ?? []), stored]);
     }
     const endpoint = { ...this.#endpoint, agent: oneConnection(this.#endpoint) };
+    // Otherwise each request that waits for the connection of a silent member would get its own timeout.
+    const abort = (error: unknown): never => {
+      this.abort(error);
+      throw error;
+    };
+    const pace = this.#halfRate === undefined ? undefined : paceAt(this.#halfRate);
+    const fetch = (file: CopiedFile): Promise<string> =>
+      space.during(file.bytes, () => this.#fetch(endpoint, member, file, pace).catch(abort));
     const storeFile = async (file: CopiedFile): Promise<[name: string, stored: string]> => {
       this.#over.throwIfAborted();
       const candidates = known.get(stemOf(file, this.#encryption)) ?? [];
       const skipped = this.#skipped.get(member.id)?.get(file.name);
       const intact =
         candidates.find((name) => name === skipped?.stored) ?? (await this.#firstIntact(folder, candidates));
-      return [file.name, intact ?? (await this.#fetch(endpoint, member, file))];
+      return [file.name, intact ?? (await fetch(file))];
     };
-    // Otherwise each request that waits for the connection of a silent member would get its own timeout.
-    const abort = (error: unknown): never => {
-      this.abort(error);
-      throw error;
-    };
-    const names = inParallel(
-      files,
-      (file) => storeFile(file).catch(abort),
-      ({ bytes }) => bytes,
-    );
+    const names = inParallel(files, (file) => storeFile(file).catch(abort));
     const stored = Object.fromEntries(await names.finally(() => endpoint.agent.destroy()));
     const { id, name, dataCentre = '' } = member;
     return { id, name, ...(this.#copies.centre?.also.includes(dataCentre) && { dataCentre }), sequence, files: stored };
@@ -170,14 +203,16 @@ export class Transfer {
   }
 
   /** @returns the name of the file in the member's folder */
-  async #fetch(endpoint: Endpoint, member: Member, file: CopiedFile): Promise<string> {
+  async #fetch(endpoint: Endpoint, member: Member, file: CopiedFile, pace: Pace | undefined): Promise<string> {
     const stopped = this.#over;
+    stopped.throwIfAborted();
     const asked = {
       member,
       path: `${this.#copies.path}/files/${file.name}`,
       ...file,
       stopped,
       encryption: this.#encryption,
+      pace,
     };
     const { path, sha256 } = await fetchFile(endpoint, asked, this.#target);
     const stored = stemOf(file, this.#encryption) + sha256;
@@ -189,21 +224,35 @@ export class Transfer {
     return stored;
   }
 
-  async #damageAt({ id, name, address }: Member): Promise<string[]> {
-    const skip = [...(this.#skipped.get(id)?.keys() ?? [])];
+  async #damageAt(member: Member, files: readonly CopiedFile[]): Promise<string[]> {
+    const { id, name } = member;
+    const checked = files.filter((file) => this.#checked.get(id)?.has(stemOf(file)));
+    const skip = [...new Set([...(this.#skipped.get(id)?.keys() ?? []), ...checked.map((file) => file.name)])];
+    const bytesPerSecond = this.#halfRate;
+    const damage = await this.#verifyAt(member, skip, bytesPerSecond).catch((error: CommandError) => {
+      if (error.code !== 'MALFORMED_BODY' || bytesPerSecond === undefined) throw error;
+      this.warnings.push(`${name} verified its files without the limit of --rate, which needs release 0.10.0`);
+      return this.#verifyAt(member, skip, undefined);
+    });
+    if (damage.length === 0) {
+      this.#intactMembers.add(id);
+      const read = files.filter((file) => !this.#skipped.get(id)?.has(file.name));
+      this.#checked.set(id, new Set(read.map((file) => stemOf(file))));
+    }
+    return damage.map((each) => `the disk of ${name} is corrupted: ${each}`);
+  }
+
+  async #verifyAt({ address }: Member, skip: string[], bytesPerSecond: number | undefined): Promise<readonly string[]> {
     // Nodes before release 0.6.0 ignore the body, and verify all files.
-    const body = skip.length === 0 ? undefined : { skip };
+    const body = skip.length === 0 && bytesPerSecond === undefined ? undefined : { skip, bytesPerSecond };
     const request = { method: 'POST', path: `${this.#copies.path}/verify`, body, timeoutMs: 60_000 };
     for (;;) {
       this.#over.throwIfAborted();
-      const { done, damage } = (await askMember(this.#endpoint, address, request).catch((error: CommandError) => {
+      const { done, damage } = (await askMember(this.#endpoint, address, request).catch((error: CommandError) =>
         // Nodes of release 0.2.0 cannot verify their files.
-        if (error.code === 'NOT_FOUND') return { done: true, damage: [] };
-        throw error;
-      })) as { readonly done: boolean; readonly damage: readonly string[] };
-      if (!done) continue;
-      if (damage.length === 0) this.#intactMembers.add(id);
-      return damage.map((each) => `the disk of ${name} is corrupted: ${each}`);
+        error.code === 'NOT_FOUND' ? { done: true, damage: [] } : blame(address)(error),
+      )) as Verification;
+      if (done) return damage;
     }
   }
 }

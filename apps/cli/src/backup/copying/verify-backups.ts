@@ -4,14 +4,15 @@ import { StorageError } from '@kv/lsm-storage';
 import type { Report } from '../../command-line/command.ts';
 import { CommandError } from '../../terminal/command-error.ts';
 import { withProgress } from '../../terminal/progress.ts';
-import { type Backup, filesOf, findBackups, originOf } from '../targets/backup-document.ts';
+import { type Backup, filesOf, findBackups, folderOf, originOf } from '../targets/backup-document.ts';
 import { type BackupSpan, listSegments, readSpan } from '../targets/backup-log.ts';
 import { describeScope, viewBackup } from './backup-report.ts';
 import type { PrivateKeys } from '../targets/encryption.ts';
 import { countIntactMarks, folderOfLog } from '../targets/log-index.ts';
-import { StoredFiles } from '../targets/stored-files.ts';
+import { inParallel } from '../targets/in-parallel.ts';
+import { describeUnreadable, StoredFiles } from '../targets/stored-files.ts';
 import type { Target } from '../targets/target.ts';
-import { makeTemporaryFolder } from '../targets/temporary-folder.ts';
+import { explainNoSpace, makeTemporaryFolder } from '../targets/temporary-folder.ts';
 
 /**
  * @param name only this backup
@@ -35,20 +36,22 @@ export async function verifyBackups(
     for (const [index, backup] of backups.entries()) {
       show({ text: `reading backup ${backup.name}`, fraction: index / backups.length });
       const span = await readSpan(target, backup);
-      const damage =
-        (await files.damageOfBackup(backup.document, stopped)) ??
-        span.indexDamage ??
-        (await damageOfLog(target, span, stopped)) ??
-        (keys && (await damageInDecrypting(target, backup, keys, stopped)));
+      const damages = [
+        ...(await damagesOfFiles(files, backup, stopped)),
+        ...(await damagesOfLog(target, span, stopped)),
+      ];
+      if (keys !== undefined && damages.length === 0)
+        damages.push(...(await damagesInDecrypting(target, backup, keys, stopped)));
+      const [damage] = damages;
       if (damage !== undefined) bad += 1;
       const origin = originOf(backup.document);
       const verdict =
         damage === undefined
           ? `is good: ${describeTimes(span)}${describeEncryption(backup, keys)}`
           : `is corrupted: ${damage}`;
-      const scope = describeScope(backup.document).map((line) => `    ${line}`);
+      const scope = [...damages.slice(1), ...describeScope(backup.document)].map((line) => `    ${line}`);
       byOrigin.set(origin, [...(byOrigin.get(origin) ?? []), `  backup ${backup.name} ${verdict}`, ...scope]);
-      views.push({ ...viewBackup(span), good: damage === undefined, damage });
+      views.push({ ...viewBackup(span), good: damage === undefined, damage, ...(damage && { damages }) });
     }
   });
   const json = { backups: views, unreadable: damaged.map((each) => each.name) };
@@ -60,30 +63,59 @@ export async function verifyBackups(
   });
 }
 
-async function damageOfLog(
+/** Returns a sentence for each file that is missing, unreadable or corrupted. @throws CommandError if the whole target fails */
+async function damagesOfFiles(files: StoredFiles, { document }: Backup, stopped: AbortSignal): Promise<string[]> {
+  const all = document.members.flatMap((member) =>
+    Object.values(member.files).map((stored) => ({ node: member.name, path: `${folderOf(member)}/${stored}` })),
+  );
+  const damages = await inParallel(all, async ({ node, path }) => {
+    const damage = await files.damageOfFile(path, stopped).catch((cause: NodeJS.ErrnoException) => {
+      stopped.throwIfAborted();
+      const message = `${path} of ${node} cannot be read (${cause.name}: ${cause.message})`;
+      throw new CommandError(message, cause.code, { cause });
+    });
+    return damage === undefined ? [] : [`${path} of ${node}${damage.slice(path.length)}`];
+  });
+  return damages.flat();
+}
+
+async function damagesOfLog(
   target: Target,
-  { name, document, index }: Backup & Pick<BackupSpan, 'index'>,
+  { name, document, index, indexDamage }: BackupSpan,
   stopped: AbortSignal,
-): Promise<string | undefined> {
+): Promise<string[]> {
+  if (indexDamage !== undefined) return [indexDamage];
   const marks = index?.marks ?? [];
-  for (const { id } of document.members) {
+  const damages: string[] = [];
+  for (const { id, name: node } of marks.length === 0 ? [] : document.members) {
     const folder = folderOfLog(name, id);
-    const segments = marks.length === 0 ? [] : await listSegments(target, name, id);
-    const intact = await countIntactMarks(marks, id, segments, (each) => target.digest(`${folder}/${each}`, stopped));
+    const last = marks.at(-1)?.ends[id]?.segment ?? '';
+    const segments = (await listSegments(target, name, id)).filter((segment) => segment <= last);
+    const digests = new Map<string, string>();
+    const unreadable = await inParallel(segments, async (segment) => {
+      try {
+        digests.set(segment, await target.digest(`${folder}/${segment}`, stopped));
+        return [];
+      } catch (error) {
+        return [describeUnreadable(`${folder}/${segment} of ${node}`, error)];
+      }
+    });
+    const intact = await countIntactMarks(marks, id, segments, async (segment) => digests.get(segment));
     if (intact === marks.length) continue;
-    return `segments in ${folder} are missing or corrupted after ${marks[intact - 1]?.until ?? document.created}`;
+    const gap = `segments in ${folder} of ${node} are missing or corrupted after ${marks[intact - 1]?.until ?? document.created}`;
+    damages.push(gap, ...unreadable.flat());
   }
-  return undefined;
+  return damages;
 }
 
 /** Decrypts one file of each member. All others have passed their checksums, and were encrypted in the same way. */
-async function damageInDecrypting(
+async function damagesInDecrypting(
   target: Target,
   { document }: Backup,
   keys: PrivateKeys,
   stopped: AbortSignal,
-): Promise<string | undefined> {
-  if (document.encryptedFor === undefined) return undefined;
+): Promise<string[]> {
+  if (document.encryptedFor === undefined) return [];
   const temporary = await makeTemporaryFolder();
   try {
     for (const member of document.members) {
@@ -91,10 +123,10 @@ async function damageInDecrypting(
       await target.fetch(stored, join(temporary.path, member.id));
       await keys.decrypt(join(temporary.path, member.id), stopped);
     }
-    return undefined;
+    return [];
   } catch (error) {
-    if (error instanceof StorageError) return 'its files cannot be decrypted';
-    throw error;
+    if (error instanceof StorageError) return ['its files cannot be decrypted'];
+    throw explainNoSpace(error);
   } finally {
     await temporary.remove();
   }

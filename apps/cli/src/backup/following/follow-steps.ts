@@ -22,6 +22,8 @@ interface FollowOptions {
   readonly dataCentre?: string | undefined;
   readonly skipVerifiedMs?: number;
   readonly encryption?: Encryption | undefined;
+  /** Limits only the copying of files: the log must be fetched as fast as it grows. */
+  readonly bytesPerSecond?: number | undefined;
 }
 
 const dayMs = 86_400_000;
@@ -67,6 +69,7 @@ export function stepsToFollow(
       const { copied, log } = await beginFollowed(asked, target, last, { ...options, skipVerifiedMs });
       newest = log;
       if (last !== undefined) await endFollowed(endpoint(), last, log);
+      for (const line of copied.centre?.remedy ?? []) warn(line);
       say(`${describeBackup(target, copied)}\nwhat is written from now on is copied too, until you stop this command`);
       endRemoval = removeInBackground(target, copied, keep);
       return log;
@@ -127,6 +130,7 @@ async function beginFollowed(
       meanwhile,
       restarting: discardLog,
       waiting: warnWaiting,
+      interrupted: warn,
     });
     return { copied, log: log ?? new LogFollower(target, name, copied, options.encryption) };
   } catch (error) {

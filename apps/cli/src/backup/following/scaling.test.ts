@@ -95,7 +95,7 @@ it('a member that joins gets a new backup, which verifies only the new files', a
   await expect(steps.fetch(first)).rejects.toMatchObject({ code: 'NODE_JOINED' });
   const said = vi.spyOn(process.stdout, 'write').mockReturnValue(true);
   const next = await steps.begin();
-  expect(String(said.mock.calls)).toMatch(/of 4 members.*were skipped/s);
+  expect(String(said.mock.calls)).toMatch(/of 4 nodes.*were skipped/s);
   await write('second');
   await steps.fetch(next);
   await expectRestored('second');

@@ -11,9 +11,12 @@ import { digestOfFile } from '../targets/digest.ts';
 import type { PrivateKeys } from '../targets/encryption.ts';
 import { inParallel } from '../targets/in-parallel.ts';
 import { areTooFewLeft } from '../copying/members.ts';
-import { openWithRemoteValues, type ReadRange } from './remote-values.ts';
+import type { CachedFile } from './cached-files.ts';
+import { RemoteFiles } from './remote-files.ts';
+import { openRemoteStore } from './remote-store.ts';
 import { splitStoredName } from '../targets/stored-files.ts';
 import type { Target } from '../targets/target.ts';
+import { explainNoSpace } from '../targets/temporary-folder.ts';
 
 interface Copy {
   readonly member: string;
@@ -45,25 +48,33 @@ export function memoryForEach(members: number): number {
 export class OpenCopies {
   readonly #copies: Copy[] = [];
   readonly #backup: ChosenBackup;
+  readonly #remote: RemoteFiles;
   /** Holds the writes from the logs. */
   #later: StorageEngine | undefined;
 
-  private constructor(backup: ChosenBackup) {
+  private constructor(backup: ChosenBackup, remote: RemoteFiles) {
     this.#backup = backup;
+    this.#remote = remote;
   }
 
+  /** Takes all temporary space that the restore cannot do without. @throws CommandError if there is too little */
   static async open(
     target: Target,
     backup: ChosenBackup,
     { folder, ...options }: OpenCopiesOptions,
   ): Promise<OpenCopies> {
     const { name, document, log } = backup;
-    const opened = new OpenCopies(backup);
+    const remote = new RemoteFiles(target, folder, options.stopped, options.keys);
+    const opened = new OpenCopies(backup, remote);
     const memoryBudget = memoryForEach(document.members.length);
     try {
       opened.#later = log && (await openStorage(join(folder, 'later'), { durability: 'none', memoryBudget }));
       for (const member of document.members) {
-        const copy = await openCopy(target, member, { folder: join(folder, member.id), ...options, memoryBudget });
+        const copy = await openCopy(target, remote, member, {
+          folder: join(folder, member.id),
+          ...options,
+          memoryBudget,
+        });
         opened.#copies.push(copy);
         if (log === undefined || opened.#later === undefined) continue;
         const replay = { ...log, into: opened.#later, folder: join(folder, `log-${member.id}`), ...options };
@@ -73,10 +84,12 @@ export class OpenCopies {
         const intactMarks = damage instanceof IncompleteLog ? damage.intactMarks : 0;
         opened.#copies.splice(-1, 1, { member: member.name, store: undefined, damage, intactMarks });
       }
+      await opened.#later?.flush();
+      remote.growCache();
       return opened;
     } catch (error) {
       await opened.close();
-      throw error;
+      throw explainNoSpace(error);
     }
   }
 
@@ -158,6 +171,7 @@ export class OpenCopies {
 
   /** Ignores errors: the stores are temporary, and only this command used them. */
   async close(): Promise<void> {
+    this.#remote.close();
     const stores = [this.#later, ...this.#copies.map(({ store }) => store)];
     await Promise.allSettled(stores.map(async (store) => store?.close()));
   }
@@ -165,23 +179,25 @@ export class OpenCopies {
 
 async function openCopy(
   target: Target,
+  remoteFiles: RemoteFiles,
   member: BackedUpMember,
   { folder, stopped, keys, memoryBudget }: OpenCopiesOptions & { readonly memoryBudget: number },
 ): Promise<Copy> {
   await mkdir(folder);
-  const remote = new Map<string, ReadRange>();
+  const remote = new Map<string, CachedFile>();
   let store: StorageEngine | undefined;
   const damage = await damageIn(async () => {
     await inParallel(Object.entries(member.files), async ([name, stored]) => {
       stopped.throwIfAborted();
       const path = `${folderOf(member)}/${stored}`;
-      if (keys === undefined && target.readRange !== undefined && name.endsWith('.values')) {
-        remote.set(name, target.readRange.bind(target, path));
+      // Runs and value files have a checksum for each block, so that their intact parts can be used. The other files must be exact.
+      const hasBlocks = /\.(run|values)$/.test(name);
+      if (hasBlocks && (keys !== undefined || !target.isLocal)) {
+        remote.set(name, remoteFiles.open(path));
         return;
       }
       await target.fetch(path, join(folder, name));
-      // Plain runs and value files have a checksum for each block, so that their intact parts can be used. The other files must be exact.
-      if (keys === undefined && /\.(run|values)$/.test(name)) return;
+      if (hasBlocks) return;
       if ((await digestOfFile(join(folder, name), stopped)) !== splitStoredName(stored).sha256) {
         throw new StorageError('CORRUPTION', `${path} is missing, or does not match its checksum`);
       }
@@ -190,7 +206,7 @@ async function openCopy(
     store =
       remote.size === 0
         ? await openStorage(folder, { readOnly: true, memoryBudget })
-        : await openWithRemoteValues(folder, remote, memoryBudget);
+        : await openRemoteStore(folder, remote, memoryBudget);
   });
   return { member: member.name, store, damage };
 }

@@ -125,15 +125,22 @@ export function writeDocument(target: Target, name: string, document: BackupDocu
   return writeJson(target, name + suffix, format, document);
 }
 
-/** Returns the names of all backups. */
+/** Returns the names of all backups. Hidden files are none: macOS keeps the attributes of `NAME.json` in `._NAME.json`. */
 export async function listDocuments(target: Target): Promise<string[]> {
-  return (await target.list('')).filter((name) => name.endsWith(suffix)).map((name) => name.slice(0, -suffix.length));
+  const files = (await target.list('')).filter((name) => name.endsWith(suffix) && !name.startsWith('.'));
+  return files.map((name) => name.slice(0, -suffix.length));
 }
 
-/** @throws CommandError if there is a backup of this name */
+/** @throws CommandError if a backup of this name would replace another */
 export async function checkNameIsFree(target: Target, name: string): Promise<void> {
-  if (!(await listDocuments(target)).includes(name)) return;
-  throw new CommandError(`there is a backup ${name} in ${target.name} already`, 'BACKUP_EXISTS');
+  const alike = (await listDocuments(target)).filter((each) => each.toLowerCase() === name.toLowerCase());
+  if (alike.includes(name))
+    throw new CommandError(`there is a backup ${name} in ${target.name} already`, 'BACKUP_EXISTS');
+  // Only a file system that ignores case finds a file under a name that it does not list.
+  if (alike.length === 0 || !target.isLocal || (await readJson(target, name + suffix, format)).state === 'missing')
+    return;
+  const found = `there is a backup ${alike.join()} in ${target.name} already`;
+  throw new CommandError(`${found}, and its file system ignores case`, 'BACKUP_EXISTS');
 }
 
 /** Reads all descriptions, or the one with this name. @throws CommandError if it finds no backup */

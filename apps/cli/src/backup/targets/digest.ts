@@ -1,12 +1,16 @@
 import { createHash } from 'node:crypto';
 import { open } from 'node:fs/promises';
+import type { Pace } from './pace.ts';
 
 const maxPieceBytes = 1024 * 1024;
 
 /** Returns the SHA-256 in hexadecimal digits. */
-export async function digestOf(pieces: AsyncIterable<Uint8Array>): Promise<string> {
+export async function digestOf(pieces: AsyncIterable<Uint8Array>, pace?: Pace): Promise<string> {
   const hash = createHash('sha256');
-  for await (const piece of pieces) hash.update(piece);
+  for await (const piece of pieces) {
+    hash.update(piece);
+    await pace?.(piece.length);
+  }
   return hash.digest('hex');
 }
 
@@ -16,13 +20,18 @@ export async function digestOfFile(path: string, stopped?: AbortSignal): Promise
     return await digestOf(piecesOf(path, stopped));
   } catch (error) {
     stopped?.throwIfAborted();
-    if (['ENOENT', 'EIO', 'EACCES'].includes((error as NodeJS.ErrnoException).code ?? '')) return undefined;
+    if (isUnreadable(error)) return undefined;
     throw error;
   }
 }
 
+/** True if the error concerns only one file. */
+export function isUnreadable(error: unknown): boolean {
+  return ['ENOENT', 'EIO', 'EACCES'].includes((error as NodeJS.ErrnoException).code ?? '');
+}
+
 /** All pieces share one buffer. A stream would allocate two large ones even for a small file. */
-async function* piecesOf(path: string, stopped: AbortSignal | undefined): AsyncGenerator<Uint8Array, undefined> {
+export async function* piecesOf(path: string, stopped: AbortSignal | undefined): AsyncGenerator<Uint8Array, undefined> {
   const file = await open(path);
   try {
     const memory = Buffer.allocUnsafe(Math.min(maxPieceBytes, (await file.stat()).size + 1));

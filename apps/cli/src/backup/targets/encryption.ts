@@ -11,7 +11,9 @@ import { pipeline } from 'node:stream/promises';
 import { StorageError } from '@kv/lsm-storage';
 import { Decrypter, Encrypter, identityToRecipient } from 'age-encryption';
 import { CommandError, usageError } from '../../terminal/command-error.ts';
+import { ageBlocks } from './age-blocks.ts';
 import { type Backup, listDocuments, readDocuments } from './backup-document.ts';
+import type { ReadBlocks, ReadRange } from './blocks.ts';
 import type { Target } from './target.ts';
 
 /** X25519 and post-quantum keys. Keys in hardware are left out, because `kv restore` could not use them. */
@@ -96,6 +98,11 @@ export class PrivateKeys {
 
   #opens({ document: { encryptedFor = [] } }: Backup): boolean {
     return encryptedFor.some((key) => this.#publicKeys.includes(key));
+  }
+
+  /** Decrypts parts of a stored file. @param name for messages */
+  blocksOf(name: string, readRange: ReadRange): ReadBlocks {
+    return ageBlocks(name, readRange, this.#decrypter);
   }
 
   /** Replaces the file, or the link to it, by its plain text. @throws StorageError CORRUPTION */

@@ -1,12 +1,13 @@
 /** Backups in a folder of this machine. */
 import { randomUUID } from 'node:crypto';
-import { mkdir, readdir, readFile, rename, rm, stat, symlink } from 'node:fs/promises';
+import { mkdir, open, readdir, readFile, rename, rm, stat, symlink } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { StorageError } from '@kv/lsm-storage';
 import { makeFolder } from '@kv/member-host';
 import { syncFile, syncFolder } from '@kv/member-host/internal';
-import { digestOfFile } from './digest.ts';
-import type { Target } from './target.ts';
+import { digestOf, isUnreadable, piecesOf } from './digest.ts';
+import type { Pace } from './pace.ts';
+import type { FileRange, Target } from './target.ts';
 
 /** A backup may have all data as plain text. */
 const onlyForOwner = { recursive: true, mode: 0o700 };
@@ -17,6 +18,7 @@ const uuidForm = /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/;
 
 export class FolderTarget implements Target {
   readonly name: string;
+  readonly isLocal = true;
   readonly #path: string;
   /**
    * Folder for unfinished files, on the same disk, so that keeping a file is one step. Each command has its own folder, because several
@@ -92,8 +94,36 @@ export class FolderTarget implements Target {
     }
   }
 
-  digest(name: string, stopped?: AbortSignal): Promise<string | undefined> {
-    return digestOfFile(join(this.#path, name), stopped);
+  digest(name: string, stopped?: AbortSignal, pace?: Pace): Promise<string> {
+    return this.#reading(name, (path) => digestOf(piecesOf(path, stopped), pace));
+  }
+
+  readRange(name: string, position: number, length: number): Promise<FileRange> {
+    return this.#reading(name, async (path) => {
+      const file = await open(path);
+      try {
+        const { size: fileBytes } = await file.stat();
+        const bytes = Buffer.allocUnsafe(Math.max(0, Math.min(length, fileBytes - position)));
+        for (let filled = 0; ; ) {
+          const { bytesRead } = await file.read(bytes, filled, bytes.length - filled, position + filled);
+          filled += bytesRead;
+          if (bytesRead === 0 || filled === bytes.length) return { bytes: bytes.subarray(0, filled), fileBytes };
+        }
+      } finally {
+        await file.close();
+      }
+    });
+  }
+
+  async #reading<Result>(name: string, read: (path: string) => Promise<Result>): Promise<Result> {
+    try {
+      return await read(join(this.#path, name));
+    } catch (cause) {
+      if (!isUnreadable(cause)) throw cause;
+      const { code, message } = cause as NodeJS.ErrnoException;
+      if (code === 'ENOENT') throw new StorageError('NOT_FOUND', `${name} is not in ${this.name}`, { cause });
+      throw new StorageError('IO_ERROR', `${name} in ${this.name} cannot be read (${message})`, { cause });
+    }
   }
 
   async fetch(name: string, path: string): Promise<void> {

@@ -1,6 +1,6 @@
 import { setImmediate as turn } from 'node:timers/promises';
 import { expect, it } from 'vitest';
-import { inParallel } from './in-parallel.ts';
+import { inParallel, SharedBytes } from './in-parallel.ts';
 
 const numbers = Array.from({ length: 100 }, (_, n) => n);
 
@@ -26,7 +26,7 @@ it('after a failure no request begins, and the running ones end first', async ()
   expect(ended).toBe(15);
 });
 
-it('small files share 16 MiB, and a larger one goes alone', async () => {
+it('small work shares the bytes, and work above the limit goes alone', async () => {
   const running = new Set<number>();
   const seen: number[][] = [];
   const work = async (mebibytes: number): Promise<void> => {
@@ -34,6 +34,7 @@ it('small files share 16 MiB, and a larger one goes alone', async () => {
     await turn();
     running.delete(mebibytes);
   };
-  await inParallel([7, 9, 100, 1, 2], work, (mebibytes) => mebibytes * 2 ** 20);
+  const shared = new SharedBytes(16);
+  await Promise.all([7, 9, 100, 1, 2].map((mebibytes) => shared.during(mebibytes, () => work(mebibytes))));
   expect(seen).toEqual([[7], [7, 9], [100], [1], [1, 2]]);
 });

@@ -1,42 +1,68 @@
 /** A request to a bucket mostly waits for the network. Each one streams its file, so it needs little memory. */
 export const maxRequests = 16;
-/** The files that are in progress need temporary disk space, and memory for their upload. A larger file goes alone. */
-const maxBytes = 16 * 1024 * 1024;
 
 /**
  * Calls `work` for each item, a few at a time, and returns the results in the order of the items. After a failure it begins no
  * more, and rejects once the running ones have ended: the caller may then remove their files.
- * @param bytesOf the disk space or memory that the work for an item takes
  */
 export async function inParallel<Item, Result>(
   items: readonly Item[],
   work: (item: Item) => Promise<Result>,
-  bytesOf: (item: Item) => number = () => 0,
 ): Promise<Result[]> {
   const results: Result[] = [];
   const failures: unknown[] = [];
-  const running = { count: 0, bytes: 0 };
+  let running = 0;
   let ended = (): void => undefined;
   const nextEnd = (): Promise<void> => new Promise((resolve) => (ended = resolve));
-  const run = async (index: number, item: Item, bytes: number): Promise<void> => {
-    running.count += 1;
-    running.bytes += bytes;
+  const run = async (index: number, item: Item): Promise<void> => {
+    running += 1;
     try {
       results[index] = await work(item);
     } catch (error) {
       failures.push(error);
     }
-    running.count -= 1;
-    running.bytes -= bytes;
+    running -= 1;
     ended();
   };
   for (const [index, item] of items.entries()) {
-    const bytes = bytesOf(item);
-    while (running.count === maxRequests || (running.count > 0 && running.bytes + bytes > maxBytes)) await nextEnd();
+    while (running === maxRequests) await nextEnd();
     if (failures.length > 0) break;
-    void run(index, item, bytes);
+    void run(index, item);
   }
-  while (running.count > 0) await nextEnd();
+  while (running > 0) await nextEnd();
   if (failures.length > 0) throw failures[0];
   return results;
+}
+
+/** Bounds the memory or disk space of concurrent work. Work begins in the order of the calls, and goes alone if it exceeds the limit. */
+export class SharedBytes {
+  readonly #limit: number;
+  readonly #waiting: { readonly bytes: number; readonly begin: () => void }[] = [];
+  #used = 0;
+
+  constructor(limit: number) {
+    this.#limit = limit;
+  }
+
+  async during<Result>(bytes: number, work: () => Promise<Result>): Promise<Result> {
+    await new Promise<void>((begin) => {
+      this.#waiting.push({ bytes, begin });
+      this.#beginWaiting();
+    });
+    try {
+      return await work();
+    } finally {
+      this.#used -= bytes;
+      this.#beginWaiting();
+    }
+  }
+
+  #beginWaiting(): void {
+    for (let [next] = this.#waiting; next !== undefined; [next] = this.#waiting) {
+      if (this.#used > 0 && this.#used + next.bytes > this.#limit) return;
+      this.#used += next.bytes;
+      this.#waiting.shift();
+      next.begin();
+    }
+  }
 }

@@ -9,15 +9,17 @@ import { open, readFile, rm, stat } from 'node:fs/promises';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { addAbortSignal, type Readable } from 'node:stream';
-import { buffer, text } from 'node:stream/consumers';
+import { text } from 'node:stream/consumers';
 import { pipeline } from 'node:stream/promises';
 import { setTimeout as pause } from 'node:timers/promises';
 import { StorageError } from '@kv/lsm-storage';
 import type * as S3 from '@aws-sdk/client-s3';
 import { CommandError } from '../../terminal/command-error.ts';
 import { digestOf, digestOfFile } from './digest.ts';
+import { inParallel, SharedBytes } from './in-parallel.ts';
+import type { Pace } from './pace.ts';
 import type { FileRange, Target } from './target.ts';
-import { makeTemporaryFolder, type TemporaryFolder } from './temporary-folder.ts';
+import { isOutOfSpace, makeTemporaryFolder, type TemporaryFolder } from './temporary-folder.ts';
 
 type Library = typeof S3;
 
@@ -40,6 +42,8 @@ export function loadLibrary(): Library {
  */
 const partBytes = 16 * 1024 * 1024;
 const maxParts = 10_000;
+/** The memory for all uploads in flight, however many nodes there are. */
+const uploadMemoryBytes = 12 * partBytes;
 
 export interface S3Options {
   /** Lets the client search for credentials and region, and renew credentials that expire. */
@@ -52,6 +56,7 @@ export interface S3Options {
 
 export class S3Target implements Target {
   readonly name: string;
+  readonly isLocal = false;
   readonly #library: Library;
   readonly #client: S3.S3Client;
   readonly #bucket: string;
@@ -59,6 +64,7 @@ export class S3Target implements Target {
   readonly #prefix: string;
   readonly #scratch: TemporaryFolder;
   readonly #pausesMs: readonly number[];
+  readonly #uploadMemory = new SharedBytes(uploadMemoryBytes);
   /** The last file that was downloaded. */
   #readable: string | undefined;
   /** The last two files at the top of the target. They stand in for `#readable` if the first download fails. */
@@ -129,8 +135,10 @@ export class S3Target implements Target {
     try {
       const { size } = await stat(file);
       if (size > partBytes) return await this.#keepInParts(file, size, name);
-      const put = { ...this.#object(name), ...bodyOf(await readFile(file)) };
-      await this.#withRetries(() => this.#client.send(new this.#library.PutObjectCommand(put)));
+      await this.#uploadMemory.during(size, async () => {
+        const put = { ...this.#object(name), ...bodyOf(await readFile(file)) };
+        await this.#withRetries(() => this.#client.send(new this.#library.PutObjectCommand(put)));
+      });
     } finally {
       await rm(file, { force: true });
     }
@@ -144,9 +152,9 @@ export class S3Target implements Target {
     return this.#download(name, (body) => pipeline(body, createWriteStream(path)));
   }
 
-  async readRange(name: string, position: number, length: number): Promise<FileRange> {
+  async readRange(name: string, position: number, length: number, stopped?: AbortSignal): Promise<FileRange> {
     const read = async (body: Readable, contentRange: string | undefined): Promise<FileRange> => {
-      const bytes = await buffer(body);
+      const bytes = Buffer.concat((await body.toArray()) as Buffer[]);
       if (contentRange !== undefined) return { bytes, fileBytes: Number(contentRange.split('/')[1]) };
       // HTTP allows a server to ignore the range.
       return { bytes: bytes.subarray(position, position + length), fileBytes: bytes.length };
@@ -154,7 +162,7 @@ export class S3Target implements Target {
     const known = this.#unreadable.get(name);
     if (known !== undefined) throw known;
     try {
-      return await this.#download(name, read, undefined, `bytes=${position}-${position + length - 1}`);
+      return await this.#download(name, read, stopped, `bytes=${position}-${position + length - 1}`);
     } catch (cause) {
       if (cause instanceof StorageError && cause.code === 'IO_ERROR') this.#unreadable.set(name, cause);
       if ((cause as Partial<S3.S3ServiceException>).$metadata?.httpStatusCode !== 416) throw cause;
@@ -162,13 +170,8 @@ export class S3Target implements Target {
     }
   }
 
-  async digest(name: string, stopped?: AbortSignal): Promise<string | undefined> {
-    try {
-      return await this.#download(name, (body) => digestOf(stopped ? addAbortSignal(stopped, body) : body), stopped);
-    } catch (error) {
-      if (error instanceof StorageError) return undefined;
-      throw error;
-    }
+  digest(name: string, stopped?: AbortSignal, pace?: Pace): Promise<string> {
+    return this.#download(name, (body) => digestOf(body, pace), stopped);
   }
 
   async remove(name: string): Promise<void> {
@@ -191,7 +194,7 @@ export class S3Target implements Target {
         return await request();
       } catch (error) {
         stopped?.throwIfAborted();
-        if (isFinal(error as Partial<S3.S3ServiceException>)) throw error;
+        if (isOutOfSpace(error) || isFinal(error as Partial<S3.S3ServiceException>)) throw error;
       }
       await pause(pauseMs, undefined, { signal: stopped }).catch(() => stopped?.throwIfAborted());
     }
@@ -207,8 +210,10 @@ export class S3Target implements Target {
   ): Promise<Result> {
     const { GetObjectCommand, NoSuchKey } = this.#library;
     const get = async (): Promise<Result> => {
-      const response = await this.#client.send(new GetObjectCommand({ ...this.#object(name), Range: range }));
-      const result = await use(response.Body as Readable, response.ContentRange);
+      const request = new GetObjectCommand({ ...this.#object(name), Range: range });
+      const response = await this.#client.send(request, stopped && { abortSignal: stopped });
+      const body = response.Body as Readable;
+      const result = await use(stopped ? addAbortSignal(stopped, body) : body, response.ContentRange);
       this.#readable = name;
       return result;
     };
@@ -253,21 +258,23 @@ export class S3Target implements Target {
     const file = await open(path);
     const most = Math.max(partBytes, Math.ceil(size / maxParts));
     try {
-      const Parts: { PartNumber: number; ETag: string | undefined }[] = [];
-      for (let at = 0; at < size; at += most) {
-        const PartNumber = Parts.length + 1;
-        const { buffer: memory, bytesRead } = await file.read(Buffer.alloc(Math.min(most, size - at)), {
-          position: at,
+      const numbers = Array.from({ length: Math.ceil(size / most) }, (_, index) => index + 1);
+      const Parts = await inParallel(numbers, (PartNumber) => {
+        const position = (PartNumber - 1) * most;
+        const length = Math.min(most, size - position);
+        return this.#uploadMemory.during(length, async () => {
+          const { buffer: memory, bytesRead } = await file.read(Buffer.alloc(length), { position });
+          const part = { ...upload, PartNumber, ...bodyOf(memory.subarray(0, bytesRead)) };
+          const { ETag } = await this.#withRetries(() => this.#client.send(new UploadPartCommand(part)));
+          return { PartNumber, ETag };
         });
-        const part = { ...upload, PartNumber, ...bodyOf(memory.subarray(0, bytesRead)) };
-        const { ETag } = await this.#withRetries(() => this.#client.send(new UploadPartCommand(part)));
-        Parts.push({ PartNumber, ETag });
-      }
+      });
       const complete = { ...upload, MultipartUpload: { Parts } };
       await this.#withRetries(() => this.#client.send(new CompleteMultipartUploadCommand(complete)));
     } catch (error) {
       // If the answer to the last request was lost, its repetition finds the upload gone and the object there.
-      const stored = (error as Error).name === 'NoSuchUpload' ? await this.digest(name) : undefined;
+      const stored =
+        (error as Error).name === 'NoSuchUpload' ? await this.digest(name).catch(() => undefined) : undefined;
       if (stored !== undefined && stored === (await digestOfFile(path))) return;
       await this.#client.send(new AbortMultipartUploadCommand(upload)).catch(() => undefined);
       throw error;

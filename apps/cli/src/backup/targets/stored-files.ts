@@ -1,7 +1,10 @@
 /** Verifies the files that backups share in a target. The name of each file ends with its SHA-256. */
+import { dirname } from 'node:path/posix';
+import { StorageError } from '@kv/lsm-storage';
 import { type BackupDocument, filesOf } from './backup-document.ts';
 import type { Encryption } from './encryption.ts';
 import { inParallel } from './in-parallel.ts';
+import { type Pace, paceAt } from './pace.ts';
 import type { Target } from './target.ts';
 
 const digestDigits = 64;
@@ -18,22 +21,36 @@ export function splitStoredName(stored: string): { readonly stem: string; readon
   return { stem: stored.slice(0, -digestDigits), sha256: stored.slice(-digestDigits) };
 }
 
+/** Returns a sentence with the bucket's or disk's own error. @throws the error, unless it concerns only this file */
+export function describeUnreadable(path: string, error: unknown): string {
+  if (!(error instanceof StorageError)) throw error;
+  const { name, message } = (error.cause ?? error) as Error;
+  const own = name === 'Error' ? message : `${name}: ${message}`;
+  return `${path} ${error.code === 'NOT_FOUND' ? 'is missing' : 'cannot be read'} (${own})`;
+}
+
 /** Reads each file once, however many backups share it. So an instance must not outlive one backup and its removal of old ones. */
 export class StoredFiles {
   readonly #target: Target;
   /** By path. Undefined: the file is intact. */
   readonly #damage = new Map<string, string | undefined>();
+  readonly #bytesPerSecond: number | undefined;
+  /** By the folder of a member. */
+  readonly #paces = new Map<string, Pace>();
 
-  constructor(target: Target) {
+  /** @param bytesPerSecond limits the reads of each member's files. Default: no limit */
+  constructor(target: Target, bytesPerSecond?: number) {
     this.#target = target;
+    this.#bytesPerSecond = bytesPerSecond;
   }
 
-  /** Returns a sentence if the file is missing or corrupted. */
+  /** Returns a sentence that begins with the path, if the file is missing or corrupted. */
   async damageOfFile(path: string, stopped?: AbortSignal): Promise<string | undefined> {
     if (this.#damage.has(path)) return this.#damage.get(path);
-    const digest = await this.#target.digest(path, stopped);
-    const fault = digest === undefined ? 'is missing or unreadable' : 'does not match its checksum';
-    const damage = digest === splitStoredName(path).sha256 ? undefined : `${path} ${fault}`;
+    const damage = await this.#target.digest(path, stopped, this.#paceOf(dirname(path))).then(
+      (digest) => (digest === splitStoredName(path).sha256 ? undefined : `${path} does not match its checksum`),
+      (error: unknown) => describeUnreadable(path, error),
+    );
     this.#damage.set(path, damage);
     return damage;
   }
@@ -54,5 +71,11 @@ export class StoredFiles {
     await this.#target.keep(file, path);
     this.#damage.delete(path);
     return this.damageOfFile(path, stopped);
+  }
+
+  #paceOf(folder: string): Pace | undefined {
+    if (this.#bytesPerSecond !== undefined && !this.#paces.has(folder))
+      this.#paces.set(folder, paceAt(this.#bytesPerSecond));
+    return this.#paces.get(folder);
   }
 }

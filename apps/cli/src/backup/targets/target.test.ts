@@ -50,9 +50,11 @@ function behavesAsTarget(name: () => string): void {
     expect(readFileSync(join(folder, 'fetched'), 'utf8')).toBe('x');
     rmSync(join(folder, 'fetched'));
     await expect(other.read('none')).rejects.toMatchObject({ code: 'NOT_FOUND' });
-    expect([await other.digest('files/a/x'), await other.digest('none')]).toEqual([
-      ...[createHash('sha256').update('x').digest('hex'), undefined],
-    ]);
+    expect(await other.digest('files/a/x')).toBe(createHash('sha256').update('x').digest('hex'));
+    await expect(other.digest('none')).rejects.toMatchObject({ code: 'NOT_FOUND' });
+    const { bytes, fileBytes } = await other.readRange('one.json', 2, 10);
+    expect([Buffer.from(bytes).toString(), fileBytes]).toEqual(['cond', 6]);
+    await expect(other.readRange('none', 0, 1)).rejects.toMatchObject({ code: 'NOT_FOUND' });
     await other.remove('files/a/x');
     await other.remove('files/a/x');
     expect(await target.list('files/a')).toEqual([]);
@@ -205,7 +207,7 @@ describe.skipIf(!isServerThere)(`storage that speaks the protocol of S3${how}`, 
     await keep(target, 'large', large);
     await target.fetch('large', join(folder, 'large'));
     expect(readFileSync(join(folder, 'large')).equals(large)).toBe(true);
-    const end = await target.readRange?.('large', large.length - 3, 10);
+    const end = await target.readRange('large', large.length - 3, 10);
     expect(end).toEqual({ bytes: large.subarray(-3), fileBytes: large.length });
     await target.close();
   });

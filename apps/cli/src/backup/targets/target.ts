@@ -3,6 +3,7 @@ import { findUrlAsPath } from '@kv/member-host/internal';
 import { usageError } from '../../terminal/command-error.ts';
 import { warn } from '../../terminal/say.ts';
 import { FolderTarget } from './folder-target.ts';
+import type { Pace } from './pace.ts';
 import { S3Target } from './s3-target.ts';
 
 export interface FileRange {
@@ -15,6 +16,8 @@ export interface FileRange {
 export interface Target {
   /** As the user named it. */
   readonly name: string;
+  /** True if `fetch` and `keep` copy nothing, so that files need no temporary space. */
+  readonly isLocal: boolean;
   /** An empty path for a file that is to be kept. */
   newFile(): Promise<string>;
   /** Names of the files in this folder of the target; the target itself is the folder ''. */
@@ -23,15 +26,18 @@ export interface Target {
   keep(file: string, name: string): Promise<void>;
   /** Returns a file as text. @throws StorageError NOT_FOUND, or IO_ERROR if only this file cannot be read */
   read(name: string): Promise<string>;
-  /** Reads a file, and returns its SHA-256 in hexadecimal digits; undefined if it is missing, or only this file cannot be read. */
-  digest(name: string, stopped?: AbortSignal): Promise<string | undefined>;
+  /**
+   * Reads a file, and returns its SHA-256 in hexadecimal digits.
+   * @throws StorageError NOT_FOUND, or IO_ERROR if only this file cannot be read. Its cause is the error of the bucket or disk.
+   */
+  digest(name: string, stopped?: AbortSignal, pace?: Pace): Promise<string>;
   /**
    * Makes a stored file readable at `path`. It may use a link, which dangles if the file is missing. @throws
    * StorageError NOT_FOUND, IO_ERROR
    */
   fetch(name: string, path: string): Promise<void>;
-  /** Reads a part of a file. Only targets whose `fetch` must download have it. @throws StorageError NOT_FOUND, IO_ERROR */
-  readRange?(name: string, position: number, length: number): Promise<FileRange>;
+  /** Reads a part of a file. @throws StorageError NOT_FOUND, IO_ERROR */
+  readRange(name: string, position: number, length: number, stopped?: AbortSignal): Promise<FileRange>;
   remove(name: string): Promise<void>;
   close(): Promise<void>;
 }

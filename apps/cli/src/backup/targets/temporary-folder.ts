@@ -1,11 +1,12 @@
 /**
- * Folders for temporary files of `kv backup` and `kv restore`, which can be as large as the backup. If a command is killed, the next one
+ * Folders for temporary files of `kv backup` and `kv restore`. If a command is killed, the next one
  * removes its folder: each has a file that its command has locked, and the system ends the lock with the command.
  */
 import { lstat, mkdtemp, readdir, rename, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { NodeFileSystem } from '@kv/lsm-storage';
+import { CommandError } from '../../terminal/command-error.ts';
 
 export interface TemporaryFolder {
   readonly path: string;
@@ -15,7 +16,25 @@ export interface TemporaryFolder {
 const prefix = 'kv-temporary-';
 const lockFile = 'LOCK';
 
-export async function makeTemporaryFolder(): Promise<TemporaryFolder> {
+export function isOutOfSpace(error: unknown): boolean {
+  return ['ENOSPC', 'EDQUOT', 'DISK_FULL', 'SQLITE_FULL'].includes((error as NodeJS.ErrnoException).code ?? '');
+}
+
+/** Returns the error of a write to a temporary folder as the user should see it. */
+export function explainNoSpace(error: unknown): unknown {
+  if (!isOutOfSpace(error)) return error;
+  const message = `${tmpdir()} has too little space for temporary files: free some, or set TMPDIR to a directory on a larger disk`;
+  return new CommandError(message, (error as NodeJS.ErrnoException).code, { cause: error });
+}
+
+/** @throws CommandError if the disk is full */
+export function makeTemporaryFolder(): Promise<TemporaryFolder> {
+  return makeLocked().catch((error: unknown) => {
+    throw explainNoSpace(error);
+  });
+}
+
+async function makeLocked(): Promise<TemporaryFolder> {
   // The folders of killed commands go first, because they may fill the disk.
   await removeLeft();
   const path = await mkdtemp(join(tmpdir(), prefix));

@@ -11,7 +11,7 @@ import { verifyBackups } from '../../backup/copying/verify-backups.ts';
 import type { Invocation, Outcome } from '../../command-line/command.ts';
 import { CommandError, usageError } from '../../terminal/command-error.ts';
 import { warn } from '../../terminal/say.ts';
-import { readDuration } from '../../terminal/units.ts';
+import { readDuration, readWholeNumber } from '../../terminal/units.ts';
 import { untilStopped } from '../../terminal/until-stopped.ts';
 
 interface Options extends TargetOptions {
@@ -22,6 +22,7 @@ interface Options extends TargetOptions {
   readonly 'data-centre'?: string;
   readonly keep?: string;
   readonly 'skip-verified'?: string;
+  readonly rate?: string;
   readonly follow: boolean;
   readonly verify: boolean;
 }
@@ -42,6 +43,9 @@ export async function run({ options, usage }: Invocation<Options>): Promise<Outc
   if (verify && options['skip-verified'] !== undefined)
     throw usageError('--verify reads all files: leave out --skip-verified');
   const skipVerifiedMs = readDuration('skip-verified', options['skip-verified'] ?? '0');
+  if (verify && options.rate !== undefined) throw usageError('--rate limits the making of a backup: leave it out');
+  const bytesPerSecond =
+    options.rate === undefined ? undefined : readWholeNumber('rate', options.rate, 1, 1_000_000) * 2 ** 20;
   const encryption = options['encrypt-to'].length === 0 ? undefined : new Encryption(options['encrypt-to']);
   const target = await openTarget(to, options, verify ? 'read' : 'write');
   const keep = Number(options.keep ?? Infinity);
@@ -51,10 +55,15 @@ export async function run({ options, usage }: Invocation<Options>): Promise<Outc
         if (verify) return verifyBackups(target, options.name, stopped);
         const plainWarning = encryption === undefined ? await warningOfPlainBackup(target) : undefined;
         if (plainWarning !== undefined) warn(plainWarning);
-        const common = { stopped, encryption, skipVerifiedMs, dataCentre: options['data-centre'] };
+        const common = { stopped, encryption, skipVerifiedMs, bytesPerSecond, dataCentre: options['data-centre'] };
         if (follows) return followUntilStopped(() => findEndpoint(ca), target, { ...common, keep });
         await checkNameIsFree(target, name);
-        const copied = await copyCluster(findEndpoint(ca), target, { ...common, name, waiting: warnWaiting });
+        const copied = await copyCluster(findEndpoint(ca), target, {
+          ...common,
+          name,
+          waiting: warnWaiting,
+          interrupted: warn,
+        });
         const made = describeBackup(target, copied);
         const removal = await removeOld(target, copied, keep, stopped).catch((error: Error) => {
           const code = error instanceof CommandError ? error.code : undefined;
@@ -77,7 +86,7 @@ export async function run({ options, usage }: Invocation<Options>): Promise<Outc
           removal,
         };
         const text = [made, ...removal].join('\n');
-        checkCovered(json.uncovered, text, json);
+        checkCovered(json.uncovered, [text, ...(copied.centre?.remedy ?? [])].join('\n'), json);
         return { text, json };
       },
       { reportsSuccess: follows },

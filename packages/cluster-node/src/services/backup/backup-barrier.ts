@@ -17,6 +17,12 @@ interface BackupBarrierParts extends Uses<'engine' | 'failures' | 'hlc' | 'ready
 /** A backup waits for the verification, so it reads faster than the engine does by default. */
 const verifiedBytesPerSecond = 256 * 1024 * 1024;
 
+interface SlowVerification {
+  readonly bytesPerSecond: number;
+  /** The verification fails at its next step once this throws. An `AbortSignal` fits. */
+  readonly ended: { throwIfAborted(): void };
+}
+
 export interface CopyUnderWay {
   /**
    * Resolves when the content of the checkpoint is fixed, so that writes may resume. The result is in milliseconds
@@ -82,24 +88,31 @@ export class BackupBarrier {
    * Checks every block of the storage, whose files a copy shares, and hands damaged files to the damage repair. A call
    * shares the running pass if that reads all its files, and otherwise waits for it.
    * @param skip the names of files that need no check
+   * @param slow lowers the rate. Such a pass is its caller's alone.
    * @returns a sentence for each damaged file
    */
-  verify(skip: ReadonlySet<string> = new Set()): Promise<string[]> {
-    const { engine, failures } = this.#parts;
+  verify(skip: ReadonlySet<string> = new Set(), slow?: SlowVerification): Promise<string[]> {
+    if (slow !== undefined) return this.#verify(skip, slow);
     const running = this.#verifying;
     if (running !== undefined) {
       const isCovered = [...running.skip].every((name) => skip.has(name));
       return isCovered ? running.result : running.result.then(() => this.verify(skip));
     }
-    const result = engine
-      .verify({ bytesPerSecond: verifiedBytesPerSecond, skip, beforeStep: () => this.inBackground(() => undefined) })
-      .then(({ damage }) => {
-        for (const error of damage) failures.readFailed(error);
-        return damage.map(({ message }) => message);
-      })
-      .finally(() => (this.#verifying = undefined));
+    const result = this.#verify(skip).finally(() => (this.#verifying = undefined));
     this.#verifying = { skip, result };
     return result;
+  }
+
+  async #verify(skip: ReadonlySet<string>, slow?: SlowVerification): Promise<string[]> {
+    const { engine, failures } = this.#parts;
+    const bytesPerSecond = Math.min(verifiedBytesPerSecond, slow?.bytesPerSecond ?? Infinity);
+    const beforeStep = async (): Promise<void> => {
+      await this.inBackground(() => undefined);
+      slow?.ended.throwIfAborted();
+    };
+    const { damage } = await engine.verify({ bytesPerSecond, skip, beforeStep });
+    for (const error of damage) failures.readFailed(error);
+    return damage.map(({ message }) => message);
   }
 
   /**

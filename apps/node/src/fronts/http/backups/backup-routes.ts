@@ -47,6 +47,12 @@ const copySchema = z.object({
 
 const verifyRequestSchema = z.strictObject({
   skip: z.array(z.string()).optional().meta({ description: 'Files that need no check. The first request counts.' }),
+  bytesPerSecond: z
+    .number()
+    .int()
+    .min(65_536)
+    .optional()
+    .meta({ description: 'Lowers the rate, which is 256 MiB by default.' }),
 });
 /** Enough for the names of 400,000 files. */
 const maxVerifyRequestBytes = 8 * 1024 * 1024;
@@ -201,8 +207,8 @@ export function addBackupRoutes(
   const requestBody = { ...bodyOf(verifyRequestSchema), required: false };
   app.post(`${path}/verify`, describeRoute({ ...describeVerify, requestBody }), async (context) => {
     const id = idOf(context.req.param('id'));
-    const { skip } = await readJsonAs(context.env.incoming, verifyRequestSchema, maxVerifyRequestBytes);
-    const damage = await copy.verify(id, skip);
+    const { skip, bytesPerSecond } = await readJsonAs(context.env.incoming, verifyRequestSchema, maxVerifyRequestBytes);
+    const damage = await copy.verify(id, skip, bytesPerSecond);
     return context.json({ done: damage !== undefined, damage: damage ?? [] });
   });
 

@@ -1,0 +1,105 @@
+/** Restores that read the files of a backup in parts: from S3, and from an encrypted folder. */
+// @module-tag thorough
+import { randomBytes } from 'node:crypto';
+import { readdirSync, statSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { memberId } from '@kv/node/testing';
+import { afterEach, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
+import { useFolder, useSource } from '../../testing/backup-setup.ts';
+import { backup, restore } from '../../testing/commands.ts';
+import { MemoryBucket } from '../../testing/memory-bucket.ts';
+import { blockBytes } from '../targets/blocks.ts';
+import { S3Target } from '../targets/s3-target.ts';
+import { OpenCopies } from './open-copies.ts';
+
+const source = useSource({ nodes: 3 });
+const [folder, temporary] = [useFolder(), useFolder()];
+afterEach(() => void vi.restoreAllMocks());
+
+/** The large values are in value files, and the small ones in runs. */
+const entries = [
+  ...Array.from({ length: 40 }, (_, index) => [`large ${index}`, randomBytes(200_000)] as const),
+  ...Array.from({ length: 1000 }, (_, index) => [`small ${index}`, randomBytes(400)] as const),
+];
+const replicaBytes = entries.reduce((sum, [, value]) => sum + value.length, 0);
+
+beforeAll(async () => {
+  await source.kv.keyspace('default').setMany(entries, { level: 'all', timeoutMs: 60_000 });
+  await source.kv.keyspaces.create('settings', {});
+  await source.kv.keyspace('settings').set('colour', 'green', { level: 'all', timeoutMs: 60_000 });
+});
+
+/** Returns the arguments that restore it. */
+async function backUp(target: string, isEncrypted: boolean): Promise<string[]> {
+  const keyFile = join(folder, 'key');
+  const [publicKey = ''] = /age1\w+/.exec(await backup(['key', '--to', keyFile])) ?? [];
+  await backup(['--to', target, ...(isEncrypted ? ['--encrypt-to', publicKey] : [])]);
+  return ['--from', target, '--key-file', keyFile, '--as', 'copy', '--yes', '-k'];
+}
+
+async function expectCopy(): Promise<void> {
+  const keys = entries.map(([key]) => key);
+  const values = await source.kv.keyspace<Uint8Array>('copy').getMany(keys, { values: true, timeoutMs: 60_000 });
+  expect(entries.filter(([, value], index) => !value.equals(values[index]!)).map(([key]) => key)).toEqual([]);
+  await source.kv.keyspaces.drop('copy', { confirm: 'copy' });
+}
+
+/** Returns the bytes in the temporary folder at the end of the next restore. */
+function watchTemporarySpace(): { bytes: number } {
+  const [seen, usual] = [{ bytes: Infinity }, tmpdir()];
+  vi.stubEnv('TMPDIR', temporary);
+  onTestFinished(() => void vi.stubEnv('TMPDIR', usual));
+  const close = Object.getOwnPropertyDescriptor(OpenCopies.prototype, 'close')?.value as OpenCopies['close'];
+  vi.spyOn(OpenCopies.prototype, 'close').mockImplementation(function (this: OpenCopies) {
+    const names = readdirSync(temporary, { recursive: true, encoding: 'utf8' });
+    seen.bytes = names.reduce((sum, name) => sum + statSync(join(temporary, name)).size, 0);
+    return close.call(this);
+  });
+  return seen;
+}
+
+describe.each([
+  ['a plain', false],
+  ['an encrypted', true],
+])('%s backup in S3', (_, isEncrypted) => {
+  it('gives one key for little more than the ends of its files', async () => {
+    const bucket = await MemoryBucket.start();
+    const from = await backUp('s3://backups', isEncrypted);
+    bucket.sent.clear();
+    expect(await restore([...from, 'settings'])).toMatch(/: 1 values$/);
+    expect(bucket.sentOf('.values-')).toBeLessThan(bucket.keysWith('.values-').length * 3 * blockBytes);
+  });
+
+  it('gives the values of one replica, and of another where that is corrupt, without storing them in TMPDIR', async () => {
+    const bucket = await MemoryBucket.start();
+    const from = await backUp('s3://backups', isEncrypted);
+    const files = bucket.keysWith(memberId(0)).filter((key) => key.includes('.values-'));
+    const [largest] = files.map((key) => bucket.objects.get(key)!).sort((a, b) => b.length - a.length);
+    largest!.fill(1, 300_000, 300_020);
+    bucket.sent.clear();
+    const space = watchTemporarySpace();
+    expect(await restore([...from, 'default'])).toMatch(/node-1 is corrupted.*\n.*: 1040 values$/);
+    expect(bucket.sentOf('.values-')).toBeLessThan(1.5 * replicaBytes);
+    expect(space.bytes).toBeLessThan(replicaBytes / 5);
+    await expectCopy();
+  });
+});
+
+it('an encrypted folder is not decrypted into TMPDIR', async () => {
+  const from = await backUp(join(folder, 'backups'), true);
+  const space = watchTemporarySpace();
+  await restore([...from, 'default']);
+  expect(space.bytes).toBeLessThan(replicaBytes / 5);
+  await expectCopy();
+});
+
+it('a full temporary disk ends a restore before it writes, and the error names TMPDIR', async () => {
+  await MemoryBucket.start();
+  const from = await backUp('s3://backups', false);
+  vi.spyOn(S3Target.prototype, 'fetch').mockRejectedValue(Object.assign(new Error('no space'), { code: 'ENOSPC' }));
+  const before = await source.kv.keyspaces.list();
+  const refusal = { code: 'ENOSPC', message: expect.stringContaining('set TMPDIR') as string };
+  await expect(restore([...from, 'default'])).rejects.toMatchObject(refusal);
+  expect(await source.kv.keyspaces.list()).toHaveLength(before.length);
+});

@@ -1,0 +1,19 @@
+import { setTimeout as pause } from 'node:timers/promises';
+
+/** Call it with the bytes that were just transferred. It resolves when the transfer may continue. */
+export type Pace = (bytes: number) => Promise<void>;
+
+/** An idle transfer earns at most this much credit, so that it causes no burst afterwards. */
+const maxCreditMs = 100;
+/** Shorter pauses are deferred until they add up. */
+const minPauseMs = 10;
+
+/** Limits all transfers that share the result to this rate together. */
+export function paceAt(bytesPerSecond: number): Pace {
+  let dueMs = performance.now();
+  return async (bytes) => {
+    const nowMs = performance.now();
+    dueMs = Math.max(dueMs, nowMs - maxCreditMs) + (1000 * bytes) / bytesPerSecond;
+    if (dueMs - nowMs >= minPauseMs) await pause(dueMs - nowMs);
+  };
+}
