@@ -70,6 +70,15 @@ it('a single read downloads only its blocks, and the first', async () => {
   expect(counts.bytes).toBe(3 * blockBytes);
 });
 
+it('a small keyspace does not fetch the large one between its parts', async () => {
+  const { open, counts } = makeCache(64 * mebibyte);
+  const bytes = Buffer.alloc(32 * mebibyte);
+  const file = open(bytes);
+  for (let bucket = 0; bucket < 32; bucket += 1)
+    for (let at = 0; at < 20_000; at += 10_000) await file.read(bucket * 1_010_000 + at, 10_000);
+  expect(counts.bytes).toBeLessThan(bytes.length / 5);
+});
+
 /** As a restore does: four buckets at a time, each with a value from every file in turn. */
 async function readInterleaved(cacheBytes: number) {
   const made = makeCache(cacheBytes);

@@ -10,7 +10,7 @@ import { type Block, blockBytes, type ReadBlocks } from '../targets/blocks.ts';
 import type { BlockRing } from './block-ring.ts';
 
 const blocksInMebibyte = 2 ** 20 / blockBytes;
-const maxAheadBlocks = 16 * blocksInMebibyte;
+const maxAheadBlocks = 24 * blocksInMebibyte;
 /** One connection to a bucket is slow, so a long range takes several. */
 const maxRequestBlocks = 2 * blocksInMebibyte;
 /** The blocks that are read ahead for each one that was read. More hides latency sooner, and wastes more at the end of a keyspace. */
@@ -126,24 +126,30 @@ class File implements CachedFile {
     if (inFlight.blocks >= maxBlocksInFlight || inFlight.requests >= maxRequestsInFlight) return after;
     // Readers count as one once all blocks between them are fetched, because they share what is read ahead.
     let [steps, readers, oldestAge, isInSeries] = [0, 0, 1, false];
+    let [skipped, unbroken] = [0, 0];
     for (let index = Math.max(0, first - maxAheadBlocks); index <= first; index += 1) {
       const time = index < first ? (readAt[index] as number) : requested;
       if (time === 0 || requested - time > ring.slots) {
         isInSeries &&= this.#blocks.has(index);
+        if (readers > 0) skipped += 1;
+        unbroken = 0;
         continue;
       }
       oldestAge = Math.max(oldestAge, requested - time);
       if (isInSeries) steps += 1;
       else readers += 1;
       isInSeries = true;
+      unbroken += 1;
     }
     // At its pace so far, a reader gets this far while half of the cache is replaced.
     const reachable = Math.floor(((steps / Math.min(readers, maxReaders)) * (ring.slots / 2)) / oldestAge);
-    const ahead = Math.min(reachable, aheadPerRead * steps, maxAheadBlocks, ring.slots >>> 2);
+    // A small keyspace lies in scattered parts of a file. Then only the present part counts, or all others would be fetched too.
+    const evidence = Math.max(unbroken - 1, steps - (skipped >>> 1));
+    const ahead = Math.min(reachable, aheadPerRead * evidence, maxAheadBlocks, ring.slots >>> 1);
     const until = Math.min(after + ahead, readAt.length);
-    // It waits until half of the blocks ahead are used up, so that requests are large.
-    const half = Math.min(after + (ahead >>> 1), until);
-    for (let index = after - 1; index < half; index += 1)
+    // It waits until two thirds of the blocks ahead are used up, so that requests are large.
+    const near = Math.min(after + Math.floor(ahead / 3), until);
+    for (let index = after - 1; index < near; index += 1)
       if (readAt[index] === 0 && !this.#blocks.has(index)) return until;
     return after;
   }

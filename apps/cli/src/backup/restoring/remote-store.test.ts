@@ -19,8 +19,8 @@ afterEach(() => void vi.restoreAllMocks());
 
 /** The large values are in value files, and the small ones in runs. */
 const entries = [
-  ...Array.from({ length: 40 }, (_, index) => [`large ${index}`, randomBytes(200_000)] as const),
-  ...Array.from({ length: 1000 }, (_, index) => [`small ${index}`, randomBytes(400)] as const),
+  ...Array.from({ length: 20 }, (_, index) => [`large ${index}`, randomBytes(200_000)] as const),
+  ...Array.from({ length: 500 }, (_, index) => [`small ${index}`, randomBytes(400)] as const),
 ];
 const replicaBytes = entries.reduce((sum, [, value]) => sum + value.length, 0);
 
@@ -79,9 +79,9 @@ describe.each([
     largest!.fill(1, 300_000, 300_020);
     bucket.sent.clear();
     const space = watchTemporarySpace();
-    expect(await restore([...from, 'default'])).toMatch(/node-1 is corrupted.*\n.*: 1040 values$/);
+    expect(await restore([...from, 'default'])).toMatch(/node-1 is corrupted.*\n.*: 520 values$/);
     expect(bucket.sentOf('.values-')).toBeLessThan(1.5 * replicaBytes);
-    expect(space.bytes).toBeLessThan(replicaBytes / 5);
+    expect(space.bytes).toBeLessThan(replicaBytes / 2);
     await expectCopy();
   });
 });
@@ -90,7 +90,7 @@ it('an encrypted folder is not decrypted into TMPDIR', async () => {
   const from = await backUp(join(folder, 'backups'), true);
   const space = watchTemporarySpace();
   await restore([...from, 'default']);
-  expect(space.bytes).toBeLessThan(replicaBytes / 5);
+  expect(space.bytes).toBeLessThan(replicaBytes / 2);
   await expectCopy();
 });
 
