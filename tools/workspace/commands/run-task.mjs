@@ -160,6 +160,7 @@ async function soak(argv, progress) {
   await follow('backups', soakTests('apps/cli', 1, ['src/backup/model'], limit));
   await follow('imports', soakTests('apps/cli', 1, ['src/transfer/every-line'], limit));
   await follow('crashes in a split', soakTests('packages/cluster-node', 1, ['src/services/split/crashes'], limit));
+  await follow('idle links', soakTests('packages/simulation', 1, ['src/links/quiet-pairs'], limit));
   await follow('collections', soakTests('packages/collections', 1, ['src/model'], limit));
   for (const { folder, file } of listSoakFiles()) {
     await follow(`${folder}/${file}`, soakTests(folder, 1, [file, '--tagsFilter=soak'], limit));

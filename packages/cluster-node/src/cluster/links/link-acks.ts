@@ -15,9 +15,12 @@ export interface LinkTime {
 const checkEveryMs = 1000;
 /** Higher: a dead connection is used for longer. Lower: a peer that pauses, or a link that loses many packets, costs a connection. */
 const maxStuckChecks = 10;
-/** An idle connection is acknowledged too, so that a large cluster notices a cut between two nodes that rarely talk. */
-const idleAckMs = 10_000;
-const maxQuietChecks = 18;
+/**
+ * An idle connection is acknowledged too, so that a large cluster notices a cut between two nodes that rarely talk. One acknowledgement
+ * may still pass a cut of the other direction, so noticing takes up to the sum of both limits.
+ */
+const idleAckMs = 8000;
+const maxQuietChecks = 14;
 
 /** Calls `check` every second, until the returned timer is cancelled. */
 function everySecond({ timers }: LinkTime, check: () => void): Timer {
@@ -33,15 +36,18 @@ function everySecond({ timers }: LinkTime, check: () => void): Timer {
 export class AckSender {
   readonly #timer: Timer;
   #readBytes = 0;
+  #isStopped = false;
 
   constructor(time: LinkTime, send: (count: number) => void) {
     let [toldBytes, toldAt] = [0, time.clock.monotonicMs()];
-    this.#timer = everySecond(time, () => {
+    const tell = (): void => {
       const now = time.clock.monotonicMs();
-      if (this.#readBytes === toldBytes && now - toldAt < idleAckMs) return;
+      if (this.#isStopped || (this.#readBytes === toldBytes && now - toldAt < idleAckMs)) return;
       [toldBytes, toldAt] = [this.#readBytes, now];
       send(toldBytes % linkAckModulus);
-    });
+    };
+    // After a pause, timers run before the sockets are read. A process that pauses again would tell of those bytes too late.
+    this.#timer = everySecond(time, () => time.timers.set(0, tell));
   }
 
   /** Also call it for a part of a frame. */
@@ -50,6 +56,7 @@ export class AckSender {
   }
 
   stop(): void {
+    this.#isStopped = true;
     this.#timer.cancel();
   }
 }

@@ -71,8 +71,8 @@ describe('a link whose peer is heard on the other connection', () => {
     pass(100);
     expect([losses, link.trouble]).toEqual([[], undefined]);
     connections[0]!.isDead = true;
-    pass(19);
-    expect([losses, link.trouble]).toEqual([['no acknowledgement came for 18 s'], 'unreachable']);
+    pass(15);
+    expect([losses, link.trouble]).toEqual([['no acknowledgement came for 14 s'], 'unreachable']);
   });
 
   it('keeps a connection on which a frame takes a minute, also if the peer connects again', () => {
