@@ -11,7 +11,7 @@ interface Key {
 
 const callEveryMs = 400;
 const oldKeysPerKeyspace = 12;
-/** A call may meet a dead connection that nobody has noticed yet, for this long after a fault has begun. */
+/** A node may use a dead connection without noticing it, for this long after a fault has begun. */
 const noticedWithinMs = 15_000;
 const encoder = new TextEncoder();
 
@@ -93,7 +93,7 @@ export class LinkClients {
     const target = kind === 'get' ? old : { ...old, key: `${site}-${(this.#keys += 1)}` };
     const [keyspace, begunAt] = [kv.keyspace(target.keyspace), world.now];
     const what = `a ${kind} of ${target.key} in ${target.keyspace}, begun in ${site} at ${begunAt.toFixed(0)},`;
-    const mustSucceed = this.#mustSucceed(site, target);
+    const mustSucceed = this.#mustSucceed(site, target, kind === 'set');
     const episodes = this.#parts.episodes.length;
     this.calls.begun += 1;
     this.calls.underWay += 1;
@@ -111,21 +111,25 @@ export class LinkClients {
     }
   }
 
-  /** True if some node can form a quorum for a call that begins now, and has had the time to notice its dead connections. */
-  #mustSucceed(site: string, { keyspace: name, key }: Key): boolean {
+  /** True if some node can form a quorum for a call that begins now. Until a fault is noticed, it must do so without the links that were hit. */
+  #mustSucceed(site: string, { keyspace: name, key }: Key, isWrite: boolean): boolean {
     const { cluster, episodes, nodes, world } = this.#parts;
     const last = episodes.at(-1);
     if (last === undefined) return true;
     const isSteady = ['forget-one', 'forget-all', 'one-way', 'pairs'].includes(last.kind);
-    if (world.now < (isSteady ? last.begunAt : last.endedAt) + noticedWithinMs) return false;
+    const isNoticed = world.now >= (isSteady ? last.begunAt : last.endedAt) + noticedWithinMs;
     const { topology } = cluster.serving();
     const keyspace = topology.keyspace(name);
     if (keyspace === undefined) return true;
+    // Only the owner that has stored a sibling write can finish it.
+    const isPinned = isWrite && keyspace.conflict === 'siblings';
+    if (!isNoticed && (isPinned || ['slow', 'pause', 'restart'].includes(last.kind))) return false;
     const counted = nodes.flatMap((node, at) => (name !== 'local' || cluster.siteOf(node) === site ? at : []));
     const everyOwner = placesOf(this.#parts, topology.owners(keyspace, topology.partitionOf(encoder.encode(key))));
     const owners = everyOwner.filter((owner) => counted.includes(owner));
     const coordinators = keyspace.conflict === 'siblings' ? owners : counted;
-    return hasQuorum(cutsSince(this.#parts, world.now), coordinators, owners, majority(owners.length));
+    const cuts = isNoticed ? cutsSince(this.#parts, world.now) : last.pairs;
+    return hasQuorum(cuts, coordinators, owners, majority(owners.length));
   }
 
   #getAtAnyNode(): void {

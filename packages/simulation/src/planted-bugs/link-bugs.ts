@@ -1,4 +1,5 @@
-/** Bugs in how nodes keep their connections, and in what they say about broken ones. */
+/** Bugs in how nodes keep their connections, in what they say about broken ones, and in how they serve beside them. */
+import { defaultStrategies } from '@kv/cluster-node';
 import { type LinkEvents, PeerLink, type PeerLinkPorts } from '@kv/cluster-node/internal';
 import { decodeFrame, features } from '@kv/wire';
 import type { PlantedBug } from '../scenario/planted-bug.ts';
@@ -64,4 +65,20 @@ export const marginIgnoresLinks: PlantedBug = {
       return { ...rest, canLose: { ...canLose, availability: canLose.reads ?? canLose.availability } };
     };
   },
+};
+
+export const fallbacksOverruleOwners: PlantedBug = {
+  name: 'fallbacks-overrule-owners',
+  wrong: 'lets fallbacks call a key absent at a node that is cut off from its owners',
+  strategies: (defaults) => ({ ...defaults, needsOwner: () => false }),
+};
+
+export const writesWithoutLinks: PlantedBug = {
+  name: 'writes-without-links',
+  wrong:
+    'takes a request although it is cut off from too many owners, and so stores sibling writes that it cannot finish',
+  strategies: (defaults) => ({
+    ...defaults,
+    reach: (parts) => Object.assign(defaultStrategies.reach(parts), { lacksQuorum: () => false }),
+  }),
 };

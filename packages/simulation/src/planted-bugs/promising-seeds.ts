@@ -54,6 +54,13 @@ const beginsWith =
   ({ links }) =>
     links?.faults[0]?.kind === kind;
 
+const cutsOneFrom =
+  (count: number): Condition =>
+  ({ links }) => {
+    const { kind, pairs = [] } = links?.faults[0] ?? {};
+    return kind === 'pairs' && pairs.some(([node]) => pairs.filter(([from]) => from === node).length >= count);
+  };
+
 const has =
   (...kinds: readonly FaultEpisode['kind'][]): Condition =>
   ({ plan }) =>
@@ -175,6 +182,8 @@ export const conditionsOfBugs: Readonly<Record<string, readonly Condition[]>> = 
   'slow-link-is-dead': [beginsWith('slow')],
   'keeps-links-to-itself': [beginsWith('pairs')],
   'margin-ignores-links': [beginsWith('pairs')],
+  'fallbacks-overrule-owners': [cutsOneFrom(3)],
+  'writes-without-links': [cutsOneFrom(2)],
   'overlooks-large-frames': [beginsWith('large-frames')],
   'admits-everything': [burstOfChanges],
   'admits-trickle': [load(({ cause }) => cause.kind === 'distance')],
