@@ -64,7 +64,7 @@ export class ScalingRun {
       disk: options.disk,
       clockSpreadMs: 0,
       slowdown,
-      replacements: { memberFrame: (frame, node) => (this.#stalls(frame, node) ? undefined : frame) },
+      replacements: { memberFrame: (frame) => (this.#stalls(frame) ? undefined : frame) },
       random: this.#random.fork('cluster'),
       failed,
       unattended: {
@@ -174,10 +174,11 @@ export class ScalingRun {
     this.world.scheduler.after(downMs, () => leader.start());
   }
 
-  /** Big data makes only the copying slow. A stalled handover would take a replica out of service. */
-  #stalls(frame: Uint8Array, { topology }: ClusterNode): boolean {
-    if (this.#pages === Number.POSITIVE_INFINITY || decodeFrame(frame).message.type !== 'copy-range') return false;
-    if (topology.state.elastic?.moving.some(({ step }) => step?.phase === 'handing-over')) return false;
+  /** Big data makes only the pages slow. A handover asks for single keys, and a stalled one would take a replica out of service. */
+  #stalls(frame: Uint8Array): boolean {
+    if (this.#pages === Number.POSITIVE_INFINITY) return false;
+    const { message } = decodeFrame(frame);
+    if (message.type !== 'copy-range' || message.keys.length > 0) return false;
     this.#pages -= 1;
     return this.#pages < 0;
   }
