@@ -1,10 +1,13 @@
-/** What goes wrong between members: links that are cut, both ways or one, and links that are slow. */
+/** What goes wrong between members: links that are cut, both ways or one, links that are slow, and forgotten connections. */
+import { setTimeout as delay } from 'node:timers/promises';
 import type { SeededRandom } from '@kv/simulation';
 import type { FaultyCluster } from '../cluster/faulty-cluster.ts';
 import { clients, type Direction, type LinkRule } from '../network/links.ts';
 import type { Fault, Strike } from './fault.ts';
 
 const lasts = { least: 5_000, most: 20_000 };
+/** A node needs 15 s, but a fault of its machine may stop it meanwhile. TCP alone needs a quarter of an hour. */
+const replacedWithinMs = 90_000;
 
 /** Two halves, as even as can be, that do not hear each other; clients reach both. */
 export const halves: Fault = {
@@ -42,6 +45,45 @@ export const oneWay: Fault = {
       ? some.map((to): Direction => [one, to])
       : some.map((from): Direction => [from, one]);
     return strike(cluster, directions, { type: 'cut' });
+  },
+};
+
+/** Up to three pairs of members do not hear each other, while the others hear both ends. */
+export const pairs: Fault = {
+  kind: 'single pairs cut',
+  lane: 'network',
+  lasts,
+  async begin(cluster, random) {
+    const names = namesOf(cluster);
+    const all = names.flatMap((one, index) => names.slice(index + 1).map((other) => bothWays([one], [other])));
+    const chosen = random.shuffled(all).slice(0, random.integer(1, Math.min(3, names.length - 2)));
+    return strike(cluster, chosen.flat(), { type: 'cut' });
+  },
+};
+
+/** One connection between members, or all, carry nothing any more, and nobody is told. Only the members can mend that, by dialling again. */
+export const forgotten: Fault = {
+  kind: 'connections forgotten',
+  lane: 'network',
+  lasts,
+  async begin({ links }, random) {
+    const hitBefore = links.hitBytes;
+    const chosen = random.shuffled(links.connections).slice(0, random.chance(0.5) ? 1 : undefined);
+    for (const connection of chosen) connection.forget();
+    const deadline = performance.now() + replacedWithinMs;
+    let dead = chosen.map(({ direction }) => direction);
+    return {
+      what: describe(dead),
+      async end() {
+        for (; dead.length > 0; await delay(100)) {
+          const open = new Set(links.connections.map(({ direction }) => String(direction)));
+          dead = dead.filter((direction) => !open.has(String(direction)));
+          if (dead.length > 0 && performance.now() > deadline)
+            throw new Error(`no new connection within ${replacedWithinMs / 1000} s: ${describe(dead)}`);
+        }
+        return links.hitBytes > hitBefore;
+      },
+    };
   },
 };
 

@@ -113,6 +113,20 @@ describe('a front', () => {
     expect(inside.text.slice(greeting)).toBe('held');
   });
 
+  it('drops all bytes of a forgotten connection, and its end, but leads a new one', async () => {
+    const greeting = Buffer.concat([upgrade, hello('node')]);
+    const { outside, inside } = await connectAs(greeting);
+    expect(links.connections).toMatchObject([{ direction: ['node-2', 'node-1'] }]);
+    links.connections[0]!.forget();
+    inside.socket.write('lost');
+    outside.socket.end('lost');
+    await expect.poll(() => links.hitBytes).toBe(8);
+    accepted = once(server, 'connection').then(([socket]) => socket as Socket);
+    await connectAs(greeting);
+    expect([inside.text.length, outside.text, inside.socket.destroyed]).toEqual([greeting.length, '', false]);
+    expect(links.connections).toHaveLength(1);
+  });
+
   it('holds the hello of a member to whom the link was cut before it called, and nobody else’s', async () => {
     links.set([['node-2', 'node-1']], { type: 'cut' });
     const outside = new Heard(createConnection(address));

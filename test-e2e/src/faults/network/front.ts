@@ -68,6 +68,16 @@ export class Front implements AsyncDisposable {
       caller = from;
       inward.direction = [from, name];
       outward.direction = [name, from];
+      if (from === clients) return;
+      const unlist = links.list({
+        direction: [from, name],
+        forget() {
+          unlist();
+          inward.forget();
+          outward.forget();
+        },
+      });
+      for (const socket of [outside, inside]) socket.on('close', unlist);
     };
     if (machines !== undefined) know(machines.get(outside.remoteAddress ?? '') ?? clients);
     outside.on('data', (bytes: Buffer) => {

@@ -15,16 +15,35 @@ export type LinkRule =
   /** `ms`: how much later each byte arrives. */
   | { readonly type: 'delay'; readonly ms: number };
 
+/** An open connection that one member has dialled to another. */
+export interface Connection {
+  readonly direction: Direction;
+  /** Like a firewall that has lost its entry: all later bytes vanish in both directions, and so does the end. */
+  forget(): void;
+}
+
 const pass: LinkRule = { type: 'pass' };
 
 export class Links {
   readonly #rules = new Map<string, LinkRule>();
   readonly #watchers = new Set<() => void>();
+  readonly #connections = new Set<Connection>();
   #hitBytes = 0;
 
-  /** Bytes that met a rule other than `pass`, of all directions since the beginning. */
+  /** Bytes that met a rule other than `pass` or a forgotten connection, of all directions since the beginning. */
   get hitBytes(): number {
     return this.#hitBytes;
+  }
+
+  /** The connections between members that are open and not forgotten. */
+  get connections(): readonly Connection[] {
+    return [...this.#connections];
+  }
+
+  /** Lists the connection until the returned function is called. */
+  list(connection: Connection): () => void {
+    this.#connections.add(connection);
+    return () => this.#connections.delete(connection);
   }
 
   ruleOf(from: string, to: string): LinkRule {

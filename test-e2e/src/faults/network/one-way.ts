@@ -26,6 +26,7 @@ export class OneWay {
   #timer: NodeJS.Timeout | undefined;
   #ended = false;
   #stopped = false;
+  #isForgotten = false;
 
   constructor(source: Socket, target: Socket, links: Links) {
     this.#source = source;
@@ -42,7 +43,14 @@ export class OneWay {
     this.#direction = direction;
   }
 
+  /** From now on nothing arrives, not even the end of the connection. */
+  forget(): void {
+    this.#isForgotten = true;
+    this.#stop();
+  }
+
   push(bytes: Buffer): void {
+    if (this.#isForgotten) this.#links.countHit(bytes.length);
     if (this.#stopped) return;
     this.#hold(bytes);
     if (this.#heldBytes > maxHeldBytes) this.#source.pause();
