@@ -61,7 +61,10 @@ it('each upload and each part carries its MD5', async () => {
 });
 
 it('every kind of request waits out SlowDown', async () => {
-  const target = await openWith(() => (requests.length % 4 === 0 ? undefined : [503, 'SlowDown']));
+  // The parts of a file are sent at once, so each has its own count.
+  const countLike = ({ query }: Request) =>
+    requests.filter((each) => each.query['partNumber'] === query['partNumber']).length;
+  const target = await openWith((request) => (countLike(request) % 4 === 0 ? undefined : [503, 'SlowDown']));
   await keep(target, 5);
   await keep(target, twoParts);
   await target.list('');
