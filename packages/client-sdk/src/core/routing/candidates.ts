@@ -2,6 +2,7 @@
 import type { Message } from '@kv/wire';
 import type { ClientPorts } from '../transport/ports.ts';
 import { hedgedKindOf } from '../transport/session.ts';
+import type { KvError } from '../values/errors.ts';
 import type { HedgeDependencies } from './hedge.ts';
 import type { Request } from './request.ts';
 
@@ -10,21 +11,17 @@ interface CandidateSources extends Pick<HedgeDependencies, 'peers' | 'quick' | '
   readonly seeds: readonly string[];
 }
 
-/**
- * Returns the addresses that are known now, the best first.
- * @param lacksReplicas true if a node has reached too few replicas. Any other may reach more, even one that is no replica
- */
+/** Returns the addresses that are known now, the best first. */
 export function candidatesFor(
   { ports, topology, peers, quick, seeds }: CandidateSources,
   { to, rules }: Pick<Request<unknown>, 'rules' | 'to'>,
   message: Message | undefined,
-  lacksReplicas: boolean,
+  lastError: KvError | undefined,
 ): readonly string[] {
-  const { addresses, replicas, alternatives = [] } = topology().ownersNow(to);
-  if (rules?.isPinned === true && replicas.length > 0) {
-    const others = lacksReplicas ? addresses : peers.areOutOfReach(replicas) ? seeds : [];
-    return peers.bestFirst(others.length === 0 ? replicas : [...new Set([...replicas, ...others])]);
-  }
+  const owners = topology().ownersNow(to);
+  const { addresses, alternatives = [] } = owners;
+  const pinned = rules?.isPinned && quick?.forPinned(peers, owners, seeds, lastError);
+  if (pinned) return pinned;
   const kind = hedgedKindOf(message);
   const chosen = kind === undefined ? undefined : quick?.choose(peers, alternatives, kind, ports.clock.monotonicMs());
   if (chosen === undefined || chosen === addresses[0]) return peers.bestFirst(addresses);

@@ -36,16 +36,14 @@ it.each([1, 3])(
   },
 );
 
-it('a sibling write that all replicas reject for lack of links goes to another node', async () => {
+it('a sibling write that lacks links goes to a node that is no replica only if the client misses a replica', async () => {
   const { cluster, kv } = await start(4);
-  const tried: string[] = [];
-  cluster.everywhere((message, node) => {
-    const isReplica = tried.push(node.id) <= 3;
-    const reply = isReplica
-      ? writeReply(cluster, 'rejected', { reason: 'too-few-replicas' })
-      : writeReply(cluster, 'applied');
-    return reply(message, node);
-  });
-  expect(await cluster.settle(kv.keyspace('siblings').set('key', 1))).toMatchObject({ outcome: 'applied' });
-  expect(new Set(tried).size).toBe(4);
+  const values = kv.keyspace('siblings');
+  cluster.everywhere(writeReply(cluster, 'rejected', { reason: 'too-few-replicas' }));
+  expect(await cluster.failure(values.set('key', 1))).toMatchObject({ code: 'TOO_FEW_REPLICAS', outcome: 'rejected' });
+  const [other, replica] = cluster.nodes.toSorted((a, b) => a.got('put-sibling').length - b.got('put-sibling').length);
+  expect(other!.got('put-sibling')).toEqual([]);
+  other!.behaviour = writeReply(cluster, 'applied');
+  cluster.stop(replica!);
+  expect(await cluster.settle(values.set('key', 1))).toMatchObject({ outcome: 'applied' });
 });

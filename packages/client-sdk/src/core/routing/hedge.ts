@@ -15,7 +15,9 @@ import { nextHedgeCheck, type ReplicaSpeed } from '@kv/quorum/internal';
 import type { Message } from '@kv/wire';
 import type { Peers } from '../transport/peers.ts';
 import type { RequestKind, Session } from '../transport/session.ts';
+import type { KvError } from '../values/errors.ts';
 import type { Attempts } from './attempts.ts';
+import type { Owners } from './placement.ts';
 import type { Request } from './request.ts';
 import type { SendQueue } from './send-queue.ts';
 import type { TopologyView } from './topology-view.ts';
@@ -41,6 +43,13 @@ export interface QuickReplicas {
   readonly Speed: typeof ReplicaSpeed;
   /** Returns the replica that a request should go to. */
   choose(peers: Peers, replicas: readonly string[], kind: RequestKind, now: number): string | undefined;
+  /** Returns the nodes for a pinned write, the best first, or undefined if no replica is known. */
+  forPinned(
+    peers: Peers,
+    owners: Owners,
+    seeds: readonly string[],
+    lastError: KvError | undefined,
+  ): readonly string[] | undefined;
   /** Returns the earliest moment at which the attempt can be late, whichever replica is the spare by then. */
   lateAt(dependencies: HedgeDependencies, attempt: WatchedAttempt, kind: RequestKind): number;
   /** Returns the address to hedge to now, or else the moment of the next check. */

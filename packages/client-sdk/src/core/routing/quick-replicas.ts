@@ -7,7 +7,9 @@ import type { Message } from '@kv/wire';
 import { webFeatures } from '@kv/wire/internal';
 import type { Peers } from '../transport/peers.ts';
 import type { RequestKind, Session } from '../transport/session.ts';
+import type { KvError } from '../values/errors.ts';
 import type { HedgeDependencies, QuickReplicas, WatchedAttempt } from './hedge.ts';
+import type { Owners } from './placement.ts';
 
 /**
  * The most bytes that an early hedge may send or fetch. A larger value is late at every node, and a second copy only takes the bandwidth
@@ -18,10 +20,31 @@ const maxHedgedBytes = 64 * 1024;
 const maxLinkWaitMs = 1000;
 const never = Number.POSITIVE_INFINITY;
 
-export const quickReplicas: QuickReplicas = { Speed: ReplicaSpeed, choose, lateAt, spareFor, linkWaitMs, asEarlyHedge };
+export const quickReplicas: QuickReplicas = {
+  Speed: ReplicaSpeed,
+  choose,
+  forPinned,
+  lateAt,
+  spareFor,
+  linkWaitMs,
+  asEarlyHedge,
+};
 
 function choose(peers: Peers, replicas: readonly string[], kind: RequestKind, now: number): string | undefined {
   return chooseReplica(replicas, (address) => peers.at(address).speedAt(kind), now);
+}
+
+/** A write through a node that is no replica cannot be retried. So such a node is asked only if it may reach replicas that this client does not. */
+function forPinned(
+  peers: Peers,
+  { addresses, replicas }: Owners,
+  seeds: readonly string[],
+  lastError: KvError | undefined,
+): readonly string[] | undefined {
+  if (replicas.length === 0) return undefined;
+  if (lastError?.code === 'TOO_FEW_REPLICAS' && replicas.some((each) => !peers.at(each).isOpen))
+    return peers.bestFirst([...new Set([...replicas, ...addresses])]);
+  return peers.bestFirst(peers.areOutOfReach(replicas) ? [...new Set([...replicas, ...seeds])] : replicas);
 }
 
 function lateAt(

@@ -114,7 +114,7 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates, Requ
   candidates(): readonly string[] {
     const { lastError, pinnedTo } = this.#outcome;
     if (pinnedTo !== undefined) return [pinnedTo];
-    return candidatesFor(this.#dependencies, this.request, this.#message, lastError?.code === 'TOO_FEW_REPLICAS');
+    return candidatesFor(this.#dependencies, this.request, this.#message, lastError);
   }
 
   isTryingAt(address: string): boolean {
