@@ -80,17 +80,31 @@ function seen(text: string): Version {
   return version;
 }
 
+/** A tombstone with this version means the same as no record. */
+const lowestVersion = `${'0'.repeat(16)}-${'0'.repeat(32)}`;
+
 function queueOf<Value>(store: SettingStore<Value>, key: string): WriteQueue<StoredRecord<Value>> {
   const byKey = queues.get(store) ?? new Map<string, unknown>();
   queues.set(store, byKey);
+  const set = async (record: StoredRecord<Value>): Promise<void> => {
+    // Keyv, for one, reports a failure in this way.
+    if ((await store.set(key, record)) === false) throw new Error('set returned false');
+  };
   const storeNewest = async (record: StoredRecord<Value>, onWrite: () => void): Promise<string> => {
     const before = (await fetchRecord(store, key))?.value.version ?? '';
     if (before >= record.version) return before;
     onWrite();
-    // Keyv, for one, reports a failure in this way.
-    if ((await store.set(key, record)) === false) throw new Error('set returned false');
+    await set(record);
     return before;
   };
-  if (!byKey.has(key)) byKey.set(key, new WriteQueue(storeNewest, () => byKey.delete(key)));
+  const isWritable = async (): Promise<boolean> => {
+    try {
+      await set((await fetchRecord(store, key))?.value ?? { version: lowestVersion });
+      return true;
+    } catch {
+      return false;
+    }
+  };
+  if (!byKey.has(key)) byKey.set(key, new WriteQueue({ storeNewest, isWritable }, () => byKey.delete(key)));
   return byKey.get(key) as WriteQueue<StoredRecord<Value>>;
 }

@@ -267,3 +267,26 @@ it('a value that the stores cannot encode fails only its own write', async () =>
   ]);
   expect(await keys.get('key')).toBe('two');
 });
+
+describe.each([undefined, 'old'])('a burst of writes to a key with the value %s', (old) => {
+  it('fails after a few calls if the stores refuse every write', async () => {
+    const { keys, a, b, c } = threeStores();
+    if (old !== undefined) await keys.set('key', old);
+    await idle();
+    a.writes = b.writes = c.writes = 'fails';
+    const set = vi.spyOn(a, 'set');
+    const ends = await Promise.allSettled(Array.from({ length: 100 }, (_, index) => keys.set('key', `${index}`)));
+    expect(ends).toMatchObject(Array(100).fill({ reason: { cause: { message: 'no connection' } } }));
+    expect(set).toHaveBeenCalledTimes(3);
+  });
+
+  it.each([[[]], [['good']]])('stores %j, however many bad values follow', async (good) => {
+    const { keys } = threeStores();
+    if (old !== undefined) await keys.set('key', old);
+    await idle();
+    const values = [0n, ...good, ...Array<bigint>(20).fill(1n)];
+    const ends = await Promise.allSettled(values.map((value) => keys.set('key', value as string)));
+    expect(ends.map(({ status }) => status === 'fulfilled')).toEqual(values.map((value) => value === 'good'));
+    expect(await keys.get('key')).toBe(good[0] ?? old);
+  });
+});

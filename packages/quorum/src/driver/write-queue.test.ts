@@ -1,16 +1,19 @@
 import { expect, it, vi } from 'vitest';
-import { WriteQueue } from './write-queue.ts';
+import { type Versioned, WriteQueue } from './write-queue.ts';
+
+const isWritable = () => Promise.resolve(true);
 
 it('a queue forgets the answered calls behind a write that hangs, and still stores their newest record', async () => {
   const stored: string[] = [];
   let resume = (): void => undefined;
   const hanging = new Promise<void>((resolve) => (resume = resolve));
   const onIdle = vi.fn();
-  const queue = new WriteQueue(async ({ version }) => {
+  const storeNewest = async ({ version }: Versioned) => {
     await hanging;
     stored.push(version);
     return '';
-  }, onIdle);
+  };
+  const queue = new WriteQueue({ storeNewest, isWritable }, onIdle);
   const settled: string[] = [];
   for (const version of ['1', '2', '5', '3']) {
     void queue.add({ version }, { isAnswered: () => true }).then(() => settled.push(version));
@@ -28,13 +31,14 @@ async function addAll(versions: string, refused: string, isAnswered = false) {
   const offered: string[] = [];
   let onIdle = (): void => undefined;
   const idle = new Promise<void>((resolve) => (onIdle = resolve));
-  const queue = new WriteQueue(async ({ version }, onWrite) => {
+  const storeNewest = async ({ version }: Versioned, onWrite: () => void) => {
     await Promise.resolve();
     offered.push(version);
     onWrite();
     if (refused.includes(version)) throw new Error('refused');
     return '';
-  }, onIdle);
+  };
+  const queue = new WriteQueue({ storeNewest, isWritable }, onIdle);
   const ends = [...versions].map((version) =>
     queue.add({ version }, { isAnswered: () => isAnswered }).catch(() => '!'),
   );

@@ -1,7 +1,7 @@
 /**
  * Orders the writes of one key to a store that has only `set`. One write is in progress, and all that arrive meanwhile
  * are merged into the next: only their newest record is stored. So a slow store is at most two writes behind. If the
- * store refuses that record, its value may be the cause, so the next older one is tried.
+ * store refuses that record, its value may be the cause, so the next older one is tried, unless the store refuses every write.
  */
 
 export interface Versioned {
@@ -17,8 +17,12 @@ export interface Writer {
   isAnswered(): boolean;
 }
 
-/** Stores the record unless the store has a newer one. Resolves to the version that it had before, or to empty text. */
-export type StoreNewest<Item> = (record: Item, onWrite: () => void) => Promise<string>;
+export interface QueuedStore<Item> {
+  /** Stores the record unless the store has a newer one. Resolves to the version that it had before, or to empty text. */
+  storeNewest(record: Item, onWrite: () => void): Promise<string>;
+  /** Tries a write that changes nothing, and that no caller's value is part of. Never rejects. */
+  isWritable(): Promise<boolean>;
+}
 
 interface Waiting<Item> {
   readonly record: Item;
@@ -29,13 +33,13 @@ interface Waiting<Item> {
 }
 
 export class WriteQueue<Item extends Versioned> {
-  readonly #store: StoreNewest<Item>;
+  readonly #store: QueuedStore<Item>;
   readonly #onIdle: () => void;
   /** Sorted by version. */
   #next: Waiting<Item>[] = [];
   #isRunning = false;
 
-  constructor(store: StoreNewest<Item>, onIdle: () => void) {
+  constructor(store: QueuedStore<Item>, onIdle: () => void) {
     this.#store = store;
     this.#onIdle = onIdle;
   }
@@ -71,16 +75,18 @@ export class WriteQueue<Item extends Versioned> {
       const { record, writer } = newest;
       let wasOffered = false;
       try {
-        const before = await this.#store(record, () => {
+        const before = await this.#store.storeNewest(record, () => {
           wasOffered = true;
           writer.onWrite?.();
         });
         for (const { resolve } of [...merged, newest]) resolve([before, record.version]);
         return;
       } catch (error) {
-        // A store that fails before it sees the record would fail for the others too.
-        for (const { reject } of wasOffered ? [newest] : [...merged.splice(0), newest]) reject(error);
+        newest.reject(error);
         forgetAnswered(merged);
+        // A store that fails before it sees the record would fail for the others too. For one write, a probe saves nothing.
+        if (wasOffered && (merged.length <= 1 || (await this.#store.isWritable()))) continue;
+        for (const { reject } of merged.splice(0)) reject(error);
       }
     }
   }
