@@ -1,7 +1,12 @@
 import { once } from 'node:events';
-import { type AddressInfo, createServer, Server } from 'node:net';
+import { type AddressInfo, createServer, Server, Socket } from 'node:net';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { freeRange, isFree } from './ports.ts';
+
+function onMac(): void {
+  vi.spyOn(process, 'platform', 'get').mockReturnValue('darwin');
+  onTestFinished(() => void vi.restoreAllMocks());
+}
 
 it('free ports begin above the highest port that fetch refuses', async () => {
   // fetch refuses the port before it connects.
@@ -11,6 +16,7 @@ it('free ports begin above the highest port that fetch refuses', async () => {
 });
 
 it('a port on which a server answers is taken, also if the system lets another listen there', async () => {
+  onMac();
   const server = createServer();
   onTestFinished(() => void server.close());
   await once(server.listen(0, '127.0.0.1'), 'listening');
@@ -19,4 +25,10 @@ it('a port on which a server answers is taken, also if the system lets another l
   });
   expect(await isFree((server.address() as AddressInfo).port)).toBe(false);
   expect(listen).toHaveBeenCalledTimes(2);
+});
+
+it('a port is free if a firewall drops connections to it', async () => {
+  onMac();
+  const connect = vi.spyOn(Socket.prototype, 'connect').mockReturnThis();
+  expect([await isFree(0), connect.mock.calls.length]).toEqual([true, 1]);
 });

@@ -41,20 +41,24 @@ export async function findFreePorts(count: number): Promise<readonly number[]> {
 
 /**
  * True if a server could listen on the port at this moment, and no other answers there. macOS lets a server listen on 127.0.0.1 beside
- * one that listens on all addresses, and then gives it the local clients of that one.
+ * one that listens on all addresses, and then gives it the local clients of that one. Linux refuses that.
  */
 export async function isFree(port: number): Promise<boolean> {
-  return (await canListen(port)) && !(await answers(port));
+  return (await canListen(port)) && (process.platform === 'linux' || !(await answers(port)));
 }
+
+/** The system accepts a local connection at once, even for a busy server. A firewall may drop one to a closed port in silence. */
+const answerMs = 250;
 
 function answers(port: number): Promise<boolean> {
   return new Promise((resolve) => {
-    const socket = connect({ host, port }, () => {
+    const socket = connect({ host, port, timeout: answerMs }, () => {
       // A socket can connect to itself if the system gives it this very port.
       resolve(socket.localPort !== port);
       socket.destroy();
     });
-    socket.on('error', () => resolve(false));
+    socket.on('timeout', () => socket.destroy());
+    for (const event of ['error', 'close']) socket.on(event, () => resolve(false));
   });
 }
 
