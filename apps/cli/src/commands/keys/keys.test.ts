@@ -69,6 +69,13 @@ describe('values', () => {
     expect(await lines('list evil')).toEqual(['"evil\\u001b[2J\\u009b\\n\\u202e"']);
   });
 
+  it('touch without --ttl says so if it takes the deadline away', async () => {
+    await shell('put kept v --ttl 1h');
+    const err = 'the value now lives for ever, because keyspace default has no default: pass --ttl TIME, or --ttl 0\n';
+    expect(await shell('touch kept')).toMatchObject({ code: 0, out: 'applied\n', err });
+    expect(await shell('touch kept')).toMatchObject({ code: 0, out: 'applied\n', err: '' });
+  });
+
   it('put and touch set the deadline', async () => {
     const hoursLeft = async () => (Date.parse((await json('get brief')).deadline ?? '') - Date.now()) / 3_600_000;
     await shell('put brief x --ttl 2h');
