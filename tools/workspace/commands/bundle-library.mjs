@@ -6,6 +6,7 @@ import { copyFileSync, cpSync, existsSync, mkdirSync, readdirSync, readFileSync,
 import { basename, dirname, join, posix, win32 } from 'node:path';
 import { readJson, root } from '../places.mjs';
 import { writePages } from './packed-pages.mjs';
+import { withArrowFunctions } from './with-arrow-functions.mjs';
 import { withoutStraightCodecs } from './without-straight-codecs.mjs';
 
 /**
@@ -164,10 +165,18 @@ async function writeCode(name, target, bundled) {
 
   const variants = variantsOf(name);
   if (Object.keys(variants).length > 0) {
-    const plugins = [withoutMemberMessages, withoutStraightCodecs];
+    const plugins = [withoutMemberMessages, withoutStraightCodecs, withArrowFunctions];
     // Otherwise a spread in a layout that only members use counts as a side effect, and keeps the fields that it copies.
     const treeshake = { propertyReadSideEffects: /** @type {const} */ (false) };
-    const forWeb = await rolldown({ ...shared, transform: oldestNode, plugins, treeshake, input: variants });
+    const optimization = { inlineConst: { mode: /** @type {const} */ ('all'), pass: 3 } };
+    const forWeb = await rolldown({
+      ...shared,
+      transform: oldestNode,
+      plugins,
+      treeshake,
+      optimization,
+      input: variants,
+    });
     // A minifier finds more in a second pass, so this one saves a page 1 % of its download. Names and lines stay readable.
     const minify = { compress: oldestNode, mangle: false, codegen: { removeWhitespace: false } };
     await forWeb.write({ dir: target, minify });
