@@ -1,4 +1,4 @@
-import { afterAll, expect, it } from 'vitest';
+import { afterAll, expect, it, vi } from 'vitest';
 import { openKv } from './index.ts';
 
 const kv = await openKv();
@@ -28,7 +28,19 @@ it.each([null, ''])('a scan with the cursor %j begins at the first key', async (
   expect(await keysOf({ cursor })).toHaveLength(10);
 });
 
-it('a scan refuses the cursor of another prefix', async () => {
-  const { cursor } = await items.scanPage({ prefix: 'item/', limit: 1 });
-  await expect(keysOf({ prefix: 'other/', cursor })).rejects.toMatchObject({ code: 'INVALID_CURSOR' });
+it('a scan ignores the cursor of changes in silence, and warns of any other that does not fit', async () => {
+  const warn = vi.spyOn(process, 'emitWarning').mockReturnValue();
+  await kv.keyspaces.create('followed', { changesKeptMs: 3_600_000 });
+  const changes = kv.keyspace('followed').changes();
+  const { value: change } = await changes.next();
+  await changes.return();
+  expect(await keysOf({ cursor: change!.cursor, pageSize: 3 })).toHaveLength(10);
+  expect(warn).not.toHaveBeenCalled();
+
+  const { cursor: ofPrefix } = await items.scanPage({ prefix: 'item/', limit: 1 });
+  for (const cursor of [ofPrefix, ofPrefix!.slice(0, -4), '?', 7]) {
+    expect(await keysOf({ cursor, pageSize: 3 })).toHaveLength(10);
+  }
+  expect(warn.mock.calls).toEqual([[expect.any(String), { code: 'KV_CURSOR_IGNORED' }]]);
+  await expect(items.scanPage({ cursor: ofPrefix })).rejects.toMatchObject({ code: 'INVALID_CURSOR' });
 });

@@ -1,4 +1,4 @@
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { z } from 'zod';
 import { type KvClient, openKv } from './index.ts';
 
@@ -20,6 +20,24 @@ describe.each(['strong', 'siblings'])('the result of an update in the keyspace %
       at,
       role: 'guest',
     });
+  });
+
+  it('takes its value from the checks that the schema makes anyway', async () => {
+    const validate = vi.fn(async (value: unknown) => ({ value }));
+    const counts = kv.keyspace(name, { schema: { '~standard': { version: 1, vendor: 'test', validate } } });
+    expect((await counts.update('counted', () => 1)).value).toBe(1);
+    expect((await counts.update('counted', () => 2)).value).toBe(2);
+    expect(validate.mock.calls.flat()).toEqual([1, 1, 1, 2]);
+  });
+
+  it('parses its value only when it is read, and once', async () => {
+    const parse = vi.spyOn(JSON, 'parse');
+    const result = await kv.keyspace(name).update('lazy', () => ['lazy']);
+    const parses = () => parse.mock.calls.filter(([text]) => text === '["lazy"]').length;
+    expect(parses()).toBe(0);
+    expect([result.value, { ...result }.value, parses()]).toEqual([['lazy'], ['lazy'], 1]);
+    expect(Object.assign(result, { value: 'own' }).value).toBe('own');
+    parse.mockRestore();
   });
 
   it('has no value after a deletion, or if get cannot read it', async () => {

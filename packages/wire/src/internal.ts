@@ -81,7 +81,12 @@ export {
   rangeKeysOf,
   type SplitRange,
 } from './records/range-key.ts';
-export type { BriefPlaces, SharedPosition, TaggedPlace } from './messages/changes-cursor.ts';
+export {
+  type BriefPlaces,
+  resemblesChangesCursor,
+  type SharedPosition,
+  type TaggedPlace,
+} from './messages/changes-cursor.ts';
 export type { EpochMark, JournalHeader, JournalTimesRecord, KeptJournalHeader } from './messages/journal-header.ts';
 export { journalTimesRecord, keptJournalHeader } from './records/journal-records.ts';
 export { encodeKeptJournalKey, keptJournalsRange, memberOfKeptJournal } from './records/storage-key.ts';

@@ -1,4 +1,5 @@
 /** A keyspace as a map from keys to values of one type. */
+import { resemblesChangesCursor } from '@kv/wire/internal';
 import { type LockOptions, Locks } from '../locks/acquire.ts';
 import type { Lock } from '../locks/held-lock.ts';
 import {
@@ -24,9 +25,10 @@ import { touch, type TouchOptions } from '../operations/touch.ts';
 import type { CurrentValue, UpdateResult } from '../operations/update.ts';
 import type { SiblingsAnswer } from '../operations/verdict.ts';
 import type { WatchOptions } from '../operations/watch.ts';
+import { fromBase64url } from '../values/base64url.ts';
 import { asKvError, atCaller, KvError, type Outcome } from '../values/errors.ts';
 import { encodeKey, type Key, ownKey } from '../values/key.ts';
-import { KeyspaceValues, type MaybePromise, type StoredValue } from '../values/keyspace-values.ts';
+import { KeyspaceValues, type MaybePromise, type StoredValue, type Updated } from '../values/keyspace-values.ts';
 import { checkFunction, checkOptions, optionNames } from '../values/option-names.ts';
 import {
   type CallOptions,
@@ -50,6 +52,8 @@ import type { KeyspaceOptions, UpdateOptions } from './keyspace-options.ts';
  * member adds one for numbers and text.
  */
 type Returned<Input> = NoInfer<Input | undefined | (Input & { readonly _?: never })>;
+
+const foreignCursor = 'scan begins at the first key, because its cursor is corrupted or belongs to another scan.';
 
 const changedInPlace =
   'the function of update changed its argument and returned undefined, which deletes the key. To keep it, return the value.';
@@ -280,10 +284,20 @@ export class Keyspace<Value = unknown, Input = Value, ListedKey extends Key = Ke
   ): AsyncGenerator<ScanEntry<undefined, ListedKey>, void, undefined>;
   scan(options?: ScanOptions): AsyncGenerator<ScanEntry<Value, ListedKey>, void, undefined>;
   scan(options?: ScanOptions): AsyncGenerator<ScanEntry<Value | undefined>, void, undefined> {
-    const { limit, pageSize, cursor: first, ...rest } = options ?? {};
-    // An empty cursor, as from a form, means the beginning.
-    const fetch = (pageLimit: number, cursor = first || undefined): Promise<FetchedPage<Value | undefined>> =>
+    const { limit, pageSize, cursor: given, ...rest } = options ?? {};
+    const page = (pageLimit: number, cursor?: string): Promise<FetchedPage<Value | undefined>> =>
       this.#fetchPage({ ...rest, limit: pageLimit, cursor });
+    // An empty cursor, as from a form, means the beginning.
+    const fetch: typeof page = (pageLimit, cursor) =>
+      cursor || !given
+        ? page(pageLimit, cursor)
+        : page(pageLimit, given).catch((error: KvError) => {
+            // Programs share one object of options with `changes` and other scans, so their cursors are not refused.
+            if (error.code !== 'INVALID_CURSOR') throw error;
+            if (!resemblesChangesCursor(fromBase64url(String(given))))
+              this.#cluster.warn('KV_CURSOR_IGNORED', foreignCursor);
+            return page(pageLimit);
+          });
     return new ScanWalk(fetch, { limit, pageSize });
   }
 
@@ -416,14 +430,13 @@ export class Keyspace<Value = unknown, Input = Value, ListedKey extends Key = Ke
     change: (current: Value | undefined) => Promise<unknown>,
     options: UpdateOptions,
   ): Promise<UpdateResult<Value>> {
-    let value: Value | undefined;
+    let updated: Updated<Value> = {};
     const changed = async (current: Value | undefined, from: readonly StoredValue[]) => {
       const isChanged = this.#values.trackChanges(current, from);
       const next = await change(current);
-      const encoded = next === undefined ? next : await this.#values.encodeUpdate(next, from, options.contentType);
-      if (!encoded && isChanged()) this.#cluster.warn('KV_UPDATE_DELETES', changedInPlace);
-      value = encoded && (await this.#values.readBack(encoded));
-      return encoded;
+      updated = next === undefined ? {} : await this.#values.encodeUpdate(next, from, options.contentType);
+      if (next === undefined && isChanged()) this.#cluster.warn('KV_UPDATE_DELETES', changedInPlace);
+      return updated.encoded;
     };
     const ofValue = async (current: CurrentValue): Promise<EncodedValue | undefined> =>
       changed(current && (await this.#values.decode(key, current)), current ? [current] : []);
@@ -438,8 +451,22 @@ export class Keyspace<Value = unknown, Input = Value, ListedKey extends Key = Ke
           ? call.updateSiblings({ ...job, next: ofSiblings })
           : call.update({ ...job, next: ofValue });
     })();
-    return { ...result, value };
+    return withValue(result, updated);
   }
+}
+
+function withValue<Value>(result: UpdateResult, { value, parse }: Updated<Value>): UpdateResult<Value> {
+  if (parse === undefined) return { ...result, value };
+  return {
+    ...result,
+    get value() {
+      if (parse) [value, parse] = [parse(), undefined];
+      return value;
+    },
+    set value(given) {
+      [value, parse] = [given, undefined];
+    },
+  };
 }
 
 /** A closure created inside the method would keep the caller's value in memory beside the encoded one. */

@@ -35,7 +35,10 @@ export interface ScanOptions extends ScanBounds, ReadOptions {
   readonly limit?: number | undefined;
   /** Entries that are fetched at once, at most 1024. Default: 100, and 1024 from the second page on. */
   readonly pageSize?: number | undefined;
-  /** The cursor of a page with the same prefix, range and order. The scan continues after that page. Default: from the beginning. */
+  /**
+   * The cursor of a page with the same prefix, range and order. The scan continues after that page. It ignores any other cursor, with a
+   * warning unless that is from `changes`. Default: from the beginning.
+   */
   readonly cursor?: string | undefined;
 }
 

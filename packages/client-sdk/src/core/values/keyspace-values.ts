@@ -1,4 +1,5 @@
 /** Encodes and decodes the values of a keyspace, and applies its schema. */
+import { isBytes } from './bytes.ts';
 import { KvError } from './errors.ts';
 import type { JsonOptions } from './json.ts';
 import { type Key, keyText } from './key.ts';
@@ -20,6 +21,14 @@ export interface StoredValue {
   readonly bytes: Uint8Array;
 }
 
+/** What an update writes, and the value that a read of it would give. */
+export interface Updated<Value> {
+  readonly encoded?: EncodedValue;
+  value?: Value | undefined;
+  /** Makes the value if no schema has done so. Most callers do not want it, and parsing costs CPU time. */
+  parse?: (() => Value | undefined) | undefined;
+}
+
 export class KeyspaceValues<Value> {
   readonly #options: ValueOptions<Value>;
 
@@ -30,17 +39,22 @@ export class KeyspaceValues<Value> {
   /**
    * Encodes the value at once, so that the caller may change it afterwards. Returns a promise only if the schema is
    * asynchronous.
+   * @param onChecked gets the schema's result for the stored value
    * @throws KvError SCHEMA, also if the schema could not read the stored value, and as `encodeValue`
    */
-  encode(value: unknown, contentType?: string): MaybePromise<EncodedValue> {
+  encode(
+    value: unknown,
+    contentType?: string,
+    onChecked?: (read: MaybePromise<Value>) => void,
+  ): MaybePromise<EncodedValue> {
     const { schema, bigint } = this.#options;
     if (schema === undefined) return encodeValue(value, { contentType, bigint });
     const checked = validate(schema, value);
     const encode = (): MaybePromise<EncodedValue> => {
       const encoded = encodeValue(value, { contentType, bigint });
       const stored = this.#parse(encoded);
-      if (isEqual(value, stored)) return encoded;
-      const read = validate(schema, stored, 'the stored form of the value');
+      const read = isEqual(value, stored) ? checked : validate(schema, stored, 'the stored form of the value');
+      onChecked?.(read);
       return read instanceof Promise ? read.then(() => encoded) : encoded;
     };
     return checked instanceof Promise ? encodedOnce(checked, encode) : encode();
@@ -57,21 +71,27 @@ export class KeyspaceValues<Value> {
    * @param current the values that the function's argument came from
    * @throws KvError SCHEMA if a changed part would read back as another value, and as {@link encode}
    */
-  async encodeUpdate(next: unknown, current: readonly StoredValue[], contentType?: string): Promise<EncodedValue> {
+  async encodeUpdate(next: unknown, current: readonly StoredValue[], contentType?: string): Promise<Updated<Value>> {
     const { schema, bigint } = this.#options;
-    if (schema === undefined || current.length === 0) return this.encode(next, contentType);
-    const read = (stored: StoredValue): unknown => validate(schema, this.#parse(stored));
+    if (schema === undefined || current.length === 0) {
+      let checked: MaybePromise<Value> | undefined;
+      const encoded = await this.encode(next, contentType, (read) => void (checked = read));
+      return { encoded, value: await checked, parse: schema ? undefined : () => this.#tryParse(encoded) };
+    }
+    const read = (stored: StoredValue): MaybePromise<Value> => validate(schema, this.#parse(stored));
     // The values are read again, because the function may have changed its argument in place.
     const before = await Promise.all(current.map(read));
     const readings = current.map((stored, index): Reading => [this.#parse(stored), before[index]]);
     const form = storedFormOf(next, readings);
     const encoded = encodeValue(form, { contentType, bigint });
-    const path = alteredPath([form, next], await read(encoded), readings);
-    if (path === undefined) return encoded;
+    let value = await read(encoded);
+    const path = alteredPath([form, next], value, readings);
+    if (path === undefined) return { encoded, value };
     // A schema that converts an older shape cannot read a mix of both, but may read its own output.
     try {
       const whole = encodeValue(next, { contentType, bigint });
-      if (isEqual(next, await read(whole))) return whole;
+      value = await read(whole);
+      if (isEqual(next, value)) return { encoded: whole, value };
     } catch {
       // The error below says more.
     }
@@ -90,19 +110,20 @@ export class KeyspaceValues<Value> {
     return () => !isEqual(parsesAgain ? this.#snapshotOf(this.#parse(stored)) : before, this.#snapshotOf(value));
   }
 
-  /** Undefined for a value that is no object, or that cannot be stored. */
-  #snapshotOf(value: unknown): EncodedValue | undefined {
+  /** Undefined for a value that is no object, or that cannot be written as JSON. Plain `stringify` costs the least CPU time. */
+  #snapshotOf(value: unknown): EncodedValue | string | undefined {
+    if (typeof value !== 'object') return undefined;
     try {
-      return typeof value === 'object' ? encodeValue(value, this.#options) : undefined;
+      return this.#options.bigint || isBytes(value) ? encodeValue(value, this.#options) : JSON.stringify(value);
     } catch {
       return undefined;
     }
   }
 
-  /** Returns the value that a read would give, or undefined if the read would fail. */
-  async readBack(encoded: StoredValue): Promise<Value | undefined> {
+  /** Returns undefined if a read would fail. */
+  #tryParse(encoded: StoredValue): Value | undefined {
     try {
-      return await this.decode('', encoded);
+      return this.#parse(encoded) as Value;
     } catch {
       return undefined;
     }

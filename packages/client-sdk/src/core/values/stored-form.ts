@@ -84,7 +84,9 @@ export function isEqual(a: unknown, b: unknown): boolean {
   if (typeof a !== 'object' || typeof b !== 'object' || a === null || b === null) return false;
   if (Array.isArray(a)) return Array.isArray(b) && a.length === b.length && a.every((item, at) => isEqual(item, b[at]));
   if (!isFields(a) || !isFields(b)) return a.constructor === b.constructor && isEqual(contentOf(a), contentOf(b));
-  return Object.keys({ ...a, ...b }).every((name) => isEqual(a[name], b[name]));
+  for (const name in a) if (!isEqual(a[name], b[name])) return false;
+  for (const name in b) if (!Object.hasOwn(a, name) && !isEqual(a[name], b[name])) return false;
+  return true;
 }
 
 /** An object that shows no content may hide it in private fields, so it equals no other. */
