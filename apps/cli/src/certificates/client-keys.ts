@@ -7,7 +7,7 @@ import { appendFileSync, readFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { warn } from '../terminal/say.ts';
 import { keyBytes, privateKey } from './file-kinds.ts';
-import { type FileKind, isOfKind, type WholeFile, writeWhole } from './write-whole.ts';
+import { checkKinds, type FileKind, isOfKind, type WholeFile, writeWhole } from './write-whole.ts';
 
 /** Only `kv init` writes this line. In a directory from before 0.10.0, the list lacks the older keys. */
 const heading = '# All keys that kv certificate has written here\n';
@@ -27,6 +27,7 @@ export function emptyKeyList(folder: string): WholeFile {
  * @throws CommandError
  */
 export function writeClientFiles(certificate: WholeFile, path: string, key: string): void {
+  checkKinds([certificate]);
   const list = listIn(dirname(path));
   const known = readList(list);
   const listed: FileKind = {

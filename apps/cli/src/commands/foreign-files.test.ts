@@ -116,6 +116,16 @@ it('kv certificate keeps a copy of a key that an earlier release may have writte
   await expect(commands.certificate(folder)).rejects.toMatchObject({ code: 'FILE_IN_USE' });
 });
 
+it('kv certificate copies no key whose certificate it refuses', async () => {
+  const folder = mkdtempSync(join(top, 'case-'));
+  cpSync(ours, folder, { recursive: true });
+  rmSync(join(folder, '.client-keys'));
+  for (const end of ['pem', 'key']) cpSync(join(theirs, `admin.${end}`), join(folder, `other.${end}`));
+  const before = contentOf(folder);
+  await expect(certificate(['other', '--ca', folder])).rejects.toMatchObject({ code: 'FILE_IN_USE' });
+  expect(contentOf(folder)).toEqual(before);
+});
+
 it.runIf(process.getuid?.() === 0)('kv certificate renews files that it gave to a service (needs root)', async () => {
   const folder = mkdtempSync(join(top, 'case-'));
   cpSync(ours, folder, { recursive: true });
