@@ -35,6 +35,11 @@ export class InFlight {
     while (this.isFull) await this.#nextEnd();
   }
 
+  /** Resolves when the condition holds, or when no write is in flight. */
+  async until(condition: () => boolean): Promise<void> {
+    while (this.#count > 0 && !condition()) await this.#nextEnd();
+  }
+
   async untilEmpty(): Promise<void> {
     while (this.#count > 0) await this.#nextEnd();
   }

@@ -11,6 +11,7 @@ import type { BucketReader, StoredEntry } from '@kv/cluster-node/internal';
 import { InFlight } from '../../data/in-flight.ts';
 import { CommandError } from '../../terminal/command-error.ts';
 import type { BackedUpKeyspace } from '../targets/backup-document.ts';
+import { PageWindow, storedBytesOf } from './page-window.ts';
 import { inPages, rawBytesOf } from './pages.ts';
 import { type Checkpoint, type RestoreState, timeoutMs } from './restore-state.ts';
 
@@ -59,6 +60,7 @@ export class RestoreWriter {
   readonly #state: RestoreState;
   readonly #position: Checkpoint;
   readonly #inFlight = new InFlight();
+  readonly #window = new PageWindow();
   /** The pages that wait to be repeated as single puts. */
   readonly #refused: StoredEntry[][] = [];
   #failure: Error | undefined;
@@ -106,7 +108,7 @@ export class RestoreWriter {
         this.#throwIfFailed();
         for (const entries of groups) {
           await this.#startWrites(entries, isRepeated);
-          readBytes += entries.reduce((sum, { storedBytes }) => sum + storedBytes, 0);
+          readBytes += storedBytesOf(entries);
         }
         onProgress?.(position.written, Math.min(endFraction, startFraction + readBytes / Math.max(1, bytes)));
       }
@@ -130,9 +132,12 @@ export class RestoreWriter {
   async #startWrites(entries: StoredEntry[], isRepeated: boolean): Promise<void> {
     const pages = this.#pages;
     if (pages === undefined) return this.#startSingly(entries, isRepeated);
-    await this.#repeatRefused();
-    const bytes = entries.reduce((sum, entry) => sum + rawBytesOf(entry), 0);
-    await this.#start(bytes, () => this.#writePage(pages, entries));
+    for (const page of this.#window.partsOf(entries)) {
+      await this.#repeatRefused();
+      await this.#inFlight.until(() => this.#window.hasRoomFor(page));
+      const bytes = page.reduce((sum, entry) => sum + rawBytesOf(entry), 0);
+      await this.#start(bytes, () => this.#writePage(pages, page));
+    }
   }
 
   async #repeatRefused(): Promise<void> {
@@ -158,7 +163,7 @@ export class RestoreWriter {
   async #writePage(pages: PageWriter, entries: StoredEntry[]): Promise<void> {
     const records = entries.flatMap(({ key, values }) => values.map((value) => ({ key, ...value })));
     try {
-      await pages.write(records, timeoutMs);
+      await this.#window.during(entries, () => pages.write(records, timeoutMs));
       this.#position.written += records.length;
     } catch (error) {
       if (!refusalsOfPages.has((error as KvError).code)) throw error;
