@@ -8,7 +8,7 @@ it.each([
   ['an owner is missing', [90, 90, 0]],
   ['its halves have moved apart after a split', [45, 45, 45, 45, 45, 45]],
 ])('finds the size of one copy of a partition if %s', async (_, sizes) => {
-  const stores = sizes.map((size) => ({ estimateBytes: async () => size }));
+  const stores = sizes.map((size) => ({ estimateBytes: async () => size, readMeta: () => undefined }));
   expect(await sizeOf(stores, { id: 1, mode: 'eventual', replicas: 3 }, 1)).toBe(90);
 });
 

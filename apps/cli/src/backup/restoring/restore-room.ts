@@ -2,7 +2,7 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { type StorageEngine, StorageError } from '@kv/lsm-storage';
 import type { roomSchema } from '@kv/node/formats';
-import { acceptorRange, dataRange } from '@kv/wire';
+import { acceptorRange, dataRange, type KeyRange } from '@kv/wire';
 import type { z } from 'zod';
 import { askAny } from '../../admin/ask.ts';
 import type { Endpoint } from '../../admin/endpoint.ts';
@@ -19,6 +19,8 @@ export interface PlannedKeyspace extends Pick<KeyspaceCopies, 'replicas'> {
   /** The size of one copy. */
   readonly bytes: number;
 }
+
+type EstimatedStore = Pick<StorageEngine, 'estimateBytes' | 'readMeta'>;
 
 interface Member {
   readonly name: string;
@@ -47,18 +49,24 @@ export function roomAt(endpoint: Endpoint): ReadRoom {
  * @param partitions the number at the founding
  */
 export async function sizeOf(
-  stores: readonly Pick<StorageEngine, 'estimateBytes'>[],
+  stores: readonly EstimatedStore[],
   { id, mode, replicas }: Pick<BackedUpKeyspace, 'id' | 'mode' | 'replicas'>,
   partitions: number,
 ): Promise<number> {
   let bytes = 0;
   for (let partition = 0; partition < partitions; partition += 1) {
-    const { gte, lt } = (mode === 'strong' ? acceptorRange : dataRange)(partition, id);
-    const sizes = await Promise.all(stores.map((store) => store.estimateBytes(gte, lt).catch(unknown)));
+    const range = (mode === 'strong' ? acceptorRange : dataRange)(partition, id);
+    const sizes = await Promise.all(stores.map((store) => estimate(store, range).catch(unknown)));
     // The mean is too low if an owner is missing. The largest is too low after a split: each member may have only a part.
     bytes += Math.max(...sizes, sizes.reduce((sum, size) => sum + size, 0) / replicas);
   }
   return bytes;
+}
+
+async function estimate(store: EstimatedStore, { gte, lt }: KeyRange): Promise<number> {
+  // A lookup caches the index pages, which an estimate would read again for each end of each partition.
+  await store.readMeta(gte);
+  return store.estimateBytes(gte, lt);
 }
 
 /** The restore itself reports damage, and does without that copy if it can. */
