@@ -51,12 +51,12 @@ afterEach(() => void vi.restoreAllMocks());
 it('pages restore the same values, content types and deadlines', async () => {
   const [pages, countPuts] = [vi.spyOn(PageWriter.prototype, 'write'), spyOnPuts()];
   expect(await restoreCopy()).toMatch(/300 values$/);
-  expect(pages.mock.calls.length).toBeLessThanOrEqual(30);
+  expect(pages.mock.calls.length).toBeLessThanOrEqual(count / 5);
   expect(countPuts()).toBe(0);
   expect(await contentOf('copy')).toEqual(await contentOf('shop'));
 });
 
-it.each(['NOT_SUPPORTED', 'BUSY'] as const)('pages that are refused as %s are repeated as puts', async (code) => {
+it.each(['NOT_SUPPORTED', 'BUSY', 'TIMEOUT'] as const)('pages that fail with %s are repeated as puts', async (code) => {
   vi.spyOn(PageWriter.prototype, 'write').mockRejectedValue(new KvError(code, 'refused', { outcome: 'rejected' }));
   const countPuts = spyOnPuts();
   expect(await restoreCopy()).toMatch(/300 values$/);
@@ -65,14 +65,15 @@ it.each(['NOT_SUPPORTED', 'BUSY'] as const)('pages that are refused as %s are re
 });
 
 it('a restore whose page fails resumes at its last step, and counts each value once', async () => {
-  let left = 20;
+  let left = 200;
   const pages = vi.spyOn(PageWriter.prototype, 'write').mockImplementation(function (this: PageWriter, ...call) {
-    return left-- > 0 ? write.apply(this, call) : Promise.reject(new Error('interrupted'));
+    left -= call[0].length;
+    return left >= 0 ? write.apply(this, call) : Promise.reject(new Error('interrupted'));
   });
   await expect(restoreCopy()).rejects.toThrow('is not restored: interrupted\nrun the same command again to resume');
   left = Number.POSITIVE_INFINITY;
   pages.mockClear();
   expect(await restoreCopy()).toMatch(/300 values$/);
-  expect(pages.mock.calls.length).toBeLessThan(20);
+  expect(pages.mock.calls.flatMap(([records]) => records).length).toBeLessThan(200);
   expect(await contentOf('copy')).toEqual(await contentOf('shop'));
 });

@@ -34,10 +34,15 @@ const stepBytes = 32 * 2 ** 20;
 const minSteps = 16;
 const overloadPauseMs = 500;
 /**
- * Single puts may succeed after these refusals of a page: a node is older, cannot read the compression, or lacks the memory. Only a put
- * looks for a keyspace that the client does not know.
+ * Single puts may succeed after these failures of a page: a node is older, cannot read the compression, or lacks the memory, or the link
+ * has become too slow for the pages in flight. Only a put looks for a keyspace that the client does not know.
  */
-const refusalsOfPages: ReadonlySet<string> = new Set<KvError['code']>(['NOT_SUPPORTED', 'BUSY', 'UNKNOWN_KEYSPACE']);
+const refusalsOfPages: ReadonlySet<string> = new Set<KvError['code']>([
+  'NOT_SUPPORTED',
+  'BUSY',
+  'TIMEOUT',
+  'UNKNOWN_KEYSPACE',
+]);
 
 /** Reads all values that a restore would write, and returns their number. */
 export async function countValues({ reader, stopped, onProgress }: KeyspaceSource): Promise<number> {
