@@ -160,7 +160,10 @@ export default tseslint.config(
     rules: boundaries(),
   },
   // Nx refuses every import of an application. These projects use parts of the node.
-  { files: ['{apps/cli,apps/dashboard,packages/embedded}/**/*.{ts,tsx}'], rules: boundaries('^@kv/node(/|$)') },
+  {
+    files: ['{apps/cli,apps/dashboard,packages/embedded}/**/*.{ts,tsx}'],
+    rules: boundaries('^@kv/node(/|$)', '#node-program'),
+  },
   // Without layers the rule refuses only circles between folders.
   {
     files: ['{packages,apps}/*/src/**/*.{ts,tsx}'],

@@ -38,6 +38,7 @@ const bugsOfCi = [
   'keeps-links-to-itself',
   'lost-connection-is-harmless',
   'no-sync-before-ack',
+  'page-without-quorum',
   'passes-send-queue',
   'restamps-retries',
   'serves-earlier-names',
