@@ -82,7 +82,7 @@ describe('placement', () => {
     expect(run(70, nodesIn('abcaaaaaaabc', { gb: 1, load: 3.4 })).members).toBe(16);
   });
 
-  it('names the rack that lacks servers, and tries again after an hour, two hours, and so on', () => {
+  it('names the rack that lacks servers, and tries again after an hour, three hours, and so on', () => {
     const run = watch();
     const busy = { gb: 1, load: 2 };
     expect(run(70, nodesIn('abc', busy)).racks).toBeUndefined();
@@ -90,7 +90,7 @@ describe('placement', () => {
     const waits = { rule: 'uneven', racks: ['c'], because: expect.stringContaining('such as c') as string };
     expect(run(60 * minute, nodesIn('abcababa', busy))).toMatchObject({ members: 8, ...waits });
     expect(run(2 * minute, nodesIn('abcababa', busy))).toMatchObject({ members: 9, racks: ['c'] });
-    expect(run(120 * minute, nodesIn('abcababaa', busy))).toMatchObject({ members: 9, ...waits });
+    expect(run(180 * minute, nodesIn('abcababaa', busy))).toMatchObject({ members: 9, ...waits });
     expect(run(2 * minute, nodesIn('abcababaa', busy)).members).toBe(10);
   });
 
@@ -162,15 +162,36 @@ describe('growth', () => {
     expect(watch({ outAfterMs: 60_000 })(70, loads).members).toBe(6);
   });
 
-  it('lets a high but bearable load last longer than a peak of ten minutes', () => {
+  const [peak, quiet] = [nodesIn('abc', { load: 2.1 }), nodesIn('abc', { load: 0.3 })];
+
+  function afterPeakOf(seconds: number) {
     const run = watch();
-    const loads = nodesIn('abc', { load: 2.1 });
-    expect(run(12 * minute, loads)).toMatchObject({ members: 3, hold: { by: 'delay', forMs: 70_000 } });
-    expect(run(2 * minute, loads).members).toBe(9);
+    expect(run(5 * minute, peak).members).toBe(9);
+    // The new nodes shorten the estimate of a move.
+    run(seconds - 5 * minute, nodesIn('abcabcabc', { load: 2.1 }), { isMoving: true });
+    run(20 * minute, nodesIn('abcabcabc', { load: 0.3 }), { isMoving: true });
+    run(minute, quiet);
+    return run;
+  }
+
+  it('grows for the first short peak, and lets the next load last longer than ten minutes', () => {
+    const run = afterPeakOf(10 * minute);
+    expect(run(12 * minute, peak)).toMatchObject({ members: 3, hold: { by: 'delay' } });
+    expect(run(2 * minute, peak).members).toBe(9);
+  });
+
+  it('does not wait that long after a load that lasted', () => {
+    expect(afterPeakOf(30 * minute)(5 * minute, peak).members).toBe(9);
+  });
+
+  it('expects short peaks for three days after the last one', { tags: 'thorough' }, () => {
+    const run = afterPeakOf(10 * minute);
+    const sizes = [2, 2, 3.1].map((days) => (run(days * day, quiet), run(10 * minute, peak).members));
+    expect(sizes).toEqual([3, 3, 9]);
   });
 
   it('does not wait that long for a load that keeps rising', () => {
-    const run = watch();
+    const run = afterPeakOf(10 * minute);
     const sizes = Array.from({ length: 11 }, (_, at) => run(minute, nodesIn('abc', { load: 1 + at / 10 })).members);
     expect(Math.max(...sizes)).toBeGreaterThan(3);
   });

@@ -38,8 +38,7 @@ export class GroupPolicy {
 
   /** The recent average of the highest measure, as a fraction of its target. */
   get utilisation(): number {
-    const { recent } = this.#history;
-    return Math.max(...this.#targets.measures.map((measure) => recent[measure].mean));
+    return Math.max(...this.#targets.measures.map((measure) => this.#history.recent[measure].mean));
   }
 
   /** Here and below, `members` does not count members that are down. */
@@ -155,12 +154,8 @@ function atMost(wish: Decision, members: number, maxMembers: number): Decision {
 function stay(group: Group, hold: Hold): Decision {
   const { recent } = group.history;
   const fullest = group.targets.measures.reduce((a, b) => (recent[b].mean > recent[a].mean ? b : a));
-  return {
-    members: group.members,
-    rule: 'steady',
-    because: describeAverage(group, fullest, recent[fullest].mean),
-    hold,
-  };
+  const because = describeAverage(group, fullest, recent[fullest].mean);
+  return { members: group.members, rule: 'steady', because, hold };
 }
 
 /** A member that lacks processor time also seems to have a busy disk, refuses requests, and slows the reads of all members. */

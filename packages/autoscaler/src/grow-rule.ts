@@ -13,8 +13,10 @@ import { symptoms, traffic } from './targets.ts';
 
 /** A shortage below a hundredth of one member's capacity does not count. */
 const minShortage = 0.01;
-/** A rack that could start no server may be able to after this time. The wait doubles, so useless servers do not pile up. */
+/** A rack that could start no server may be able to after this time. The wait triples, so useless servers do not pile up. */
 const firstRetryMs = 3_600_000;
+/** For this long after a short peak, the next one is expected to be short too. It spans a weekend. */
+const peakMemoryMs = 73 * 3_600_000;
 
 /** A period in which a measure was above its target on average. */
 interface Excess {
@@ -43,12 +45,17 @@ export class GrowRule {
   #hasGrownInVain = false;
   /** The trials that were repeated since the racks became uneven, and when the last one failed. */
   #retries: { readonly count: number; failedAtMs?: number } = { count: 0 };
+  /** The latest intolerable excess is a short peak if it ends by `dueMs`. The last short peak ended at `endedAtMs`. */
+  readonly #peak = { dueMs: Number.NEGATIVE_INFINITY, endedAtMs: Number.NEGATIVE_INFINITY };
 
   record(slot: Slot, group: Group): void {
     const { targets, demand, delays, options, placement, situation, members, isSettled, slotMs } = group;
-    const fits = (measure: Measure): boolean =>
-      demand.average(measure) * placement.at(placement.members).busiest <= 1 && slot[measure].peak <= 1;
-    this.needlessMs = members > placement.members && targets.measures.every(fits) ? this.needlessMs + slotMs : 0;
+    const fits = (size: Placement, measure: Measure): boolean =>
+      demand.average(measure) * size.at(size.members).busiest <= 1 && slot[measure].peak <= 1;
+    const isNeedless = members > placement.members && targets.measures.every((each) => fits(placement, each));
+    this.needlessMs = isNeedless ? this.needlessMs + slotMs : 0;
+    const hasEnded = targets.traffic.every((each) => fits(this.#settled?.placement ?? placement, each));
+    if (hasEnded && situation.nowMs < this.#peak.dueMs) this.#peak.endedAtMs = situation.nowMs;
     // The loads may lack members that are silent.
     if (situation.waitingFor === undefined) this.#recordMembers(group);
     for (const measure of targets.traffic) {
@@ -58,6 +65,7 @@ export class GrowRule {
       const latest = Math.max(mean, peak / targets.limitOf(measure)) - 1;
       // The cap lets an excess outlast a dip, and still end soon after the load.
       const ms = Math.min(before.ms + latest * slotMs, delays.toleratedMs + options.outAfterMs);
+      if (ms > 0 && ms >= delays.toleratedMs) this.#peak.dueMs = situation.nowMs + delays.lastingMs;
       const bearableSlots = Math.max(mean, peak) > targets.bearableOf(measure) ? 0 : before.bearableSlots + 1;
       this.#excesses.set(measure, ms > 0 ? { slots: before.slots + 1, ms, latest, bearableSlots } : noExcess);
     }
@@ -112,21 +120,19 @@ export class GrowRule {
       const cause = `${situation.hotSpot.name} gets ${percent(situation.hotSpot.share)} of the requests`;
       return { members, rule: 'hot', because: `${because}, but more servers would not help: ${cause}` };
     }
-    const hold = isTraffic ? holdOf(excess, group) : undefined;
+    const hold = isTraffic ? holdOf(excess, group, this.#peak.endedAtMs) : undefined;
     if (hold !== undefined) {
       // Cancelling a leave costs little, so that does not wait.
       const leavers = situation.loads.filter(({ leaving }) => leaving === 'automatic').length;
-      return leavers > 0
-        ? { members: members + leavers, rule: measure, because }
-        : { members, rule: 'steady', because, hold };
+      if (leavers > 0) return { members: members + leavers, rule: measure, because };
+      return { members, rule: 'steady', because, hold };
     }
     // The cause may be one slow disk or one greedy client. Without this check, it would grow the cluster to its maximum.
     const isTrial = !isHigh || measure === 'refused' || this.#hasGrownInVain;
     if (isTrial && !this.#tryMore(measure, group)) {
       const [rack] = neededRacks(group);
-      const advice = rack
-        ? `more servers help only in the smallest racks, such as ${rack}, and the last ones joined another`
-        : 'more servers would not help: the last one did not';
+      const elsewhere = `help only in the smallest racks, such as ${rack}, and the last ones joined another`;
+      const advice = `more servers ${rack ? elsewhere : 'would not help: the last one did not'}`;
       return { members, rule: 'uneven', because: `${because}, but ${advice}` };
     }
     if (this.#hasGrownInVain) return { members: placement.members + 1, rule: measure, because };
@@ -147,7 +153,7 @@ export class GrowRule {
     const isUnrelieved = overloaded(now) >= overloaded(before) && now.peak > (before.peak * (1 + expected)) / 2;
     // After a server in the wrong rack, any relief is noise.
     if (expected < 1 && (isUnrelieved || (this.#hasGrownInVain && neededRacks(group).length > 0))) {
-      const dueMs = (this.#retries.failedAtMs ??= group.situation.nowMs) + firstRetryMs * 2 ** this.#retries.count;
+      const dueMs = (this.#retries.failedAtMs ??= group.situation.nowMs) + firstRetryMs * 3 ** this.#retries.count;
       if (group.situation.nowMs < dueMs || neededRacks(group).length === 0) return false;
       this.#retries = { count: this.#retries.count + 1 };
     }
@@ -179,23 +185,22 @@ function utilisationAt(total: number, measure: Measure, { placement, members, ta
   return Math.max(total / capacity, isLeaving ? (total * busiest) / targets.limitOf(measure) : 0);
 }
 
-function holdOf({ slots, ms, latest, bearableSlots }: Excess, { delays, options, slotMs }: Group): Hold | undefined {
+function holdOf({ slots, ms, latest, bearableSlots }: Excess, group: Group, peakEndedAtMs: number): Hold | undefined {
+  const { delays, options, situation, slotMs } = group;
   // Until its integral is capped, a ramp has averaged half of its latest excess, and a flat peak all of it. Only a peak may end soon.
   const isRamp = ms < delays.toleratedMs + options.outAfterMs && ms < 0.6 * latest * slots * slotMs;
-  const [missingMs, earlyMs] = [delays.toleratedMs - ms, isRamp ? 0 : delays.lastingMs - slots * slotMs];
+  const mayEnd = !isRamp && situation.nowMs - peakEndedAtMs < peakMemoryMs;
+  const [missingMs, earlyMs] = [delays.toleratedMs - ms, mayEnd ? delays.lastingMs - slots * slotMs : 0];
   if ((missingMs <= 0 && earlyMs <= 0) || bearableSlots < slotsToAdd) return undefined;
   const because = 'the nodes can bear this load, and it may end before a move would';
   return { by: 'delay', because, ...(latest > 0 && { forMs: Math.round(Math.max(missingMs / latest, earlyMs)) }) };
 }
 
 function describeTotal(total: number, measure: Measure, group: Group): string {
-  const { members, placement, situation } = group;
-  const { capacity, busiest } = placement.at(members);
-  const described =
-    total > capacity
-      ? describeAverage(group, measure, total / capacity)
-      : describeOne('one node', total * busiest, measure, group);
-  return members === situation.loads.length ? described : `with ${members} nodes, ${described}`;
+  const { capacity, busiest } = group.placement.at(group.members);
+  const size = group.members === group.situation.loads.length ? '' : `with ${group.members} nodes, `;
+  if (total > capacity) return size + describeAverage(group, measure, total / capacity);
+  return size + describeOne('one node', total * busiest, measure, group);
 }
 
 function describeBusiest(measure: Measure, group: Group): string {

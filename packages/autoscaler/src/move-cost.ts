@@ -8,7 +8,7 @@ import { minMoveShare } from './targets.ts';
 export interface Delays {
   /** A bearable load adds members once its excess over the target, multiplied by its duration, has reached this. */
   readonly toleratedMs: number;
-  /** Unless it keeps rising, it must also have lasted this long, however high it is. */
+  /** After a short peak, a load that does not keep rising must also have lasted this long. */
   readonly lastingMs: number;
   /** How long a member may be down before a server is wanted for the minimum. */
   readonly replaceAfterMs: number;

@@ -47,6 +47,7 @@ export const caseNames = [
   'still',
   'reboot',
   'peaks',
+  'forewarned',
   'crashing',
   'full-zone',
   'no-servers',
@@ -69,6 +70,7 @@ export const cases: Readonly<Record<CaseName, Case>> = {
   still: { days: 7, nodes: 6, load: () => 0.1, gb: () => 870 },
   reboot: { days: 1, load: () => 0.3, isDown: (time) => isBetween(time, 1, 1.1) },
   peaks: { days: 7, nodes: 6, load: (time) => ((time + hour) % (6 * hour) < 10 * minute ? 4.2 : 0.85) },
+  forewarned: { days: 1, load: (time) => (time >= 4 * hour ? 4.5 : isBetween(time, 2, 2.17) ? 2.2 : 0.5) },
   crashing: { days: 1, nodes: 6, load: () => 5.5, isDown: (time) => time % 20 === 10 },
   'full-zone': {
     days: 1,
@@ -81,7 +83,7 @@ export const cases: Readonly<Record<CaseName, Case>> = {
     openZones: (time) => (time < 6 * hour ? 0 : 3),
   },
   'one-zone': { days: 14, load: (time) => 0.3 + 4 * officeHours(time), openZones: () => 1 },
-  'one-zone-steady': { days: 14, load: () => 2, openZones: () => 1 },
+  'one-zone-steady': { days: 14, load: () => 4, openZones: () => 1 },
 };
 
 /** Reads a file with one line for each minute. @throws UsageError */

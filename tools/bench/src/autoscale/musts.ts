@@ -32,7 +32,9 @@ export const musts: readonly Must[] = [
       filling: { movedGb: 1500 },
       still: { movedGb: 0 },
       reboot: { movedGb: 0 },
-      peaks: { overloadMinutes: 0, joins: 3 },
+      // Only the first peak adds servers.
+      peaks: { overloadMinutes: 0, joins: 9 },
+      forewarned: { overloadMinutes: 0 },
       crashing: { overloadMinutes: 30 },
       'full-zone': { overloadMinutes: 150 },
       'no-servers': { movedGb: 0 },
