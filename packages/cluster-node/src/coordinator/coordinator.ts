@@ -242,7 +242,8 @@ export class Coordinator {
   }
 
   /** Serves a sibling write that was sent to this member as an owner of the key. */
-  serveSibling({ keyspaceId, deadline, origin }: InboundRequest, message: SiblingWriteRequest, reply: Reply): void {
+  serveSibling(inbound: InboundRequest, message: SiblingWriteRequest, reply: Reply): void {
+    const { from, keyspaceId, deadline, origin } = inbound;
     const { clock, deadlineClock } = this.#dependencies;
     const plan = this.#planDot(keyspaceId, message);
     const { number: w } = unpackQuorum(message.w);
@@ -254,7 +255,7 @@ export class Coordinator {
     const refused = ({ code, message: why }: RequestError): void => reply(refusal(code, why));
     const timeoutMs = Number.isFinite(deadline) ? deadline - clock.monotonicMs() : undefined;
     const requestContext = this.#requestContext({ timeoutMs, ...origin }, planAgain, refused, deadlineClock(), plan);
-    writeWithDot(this.#dependencies, requestContext, message, reply);
+    writeWithDot(this.#dependencies, requestContext, message, reply, from);
   }
 
   /**

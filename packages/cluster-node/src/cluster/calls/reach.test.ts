@@ -1,5 +1,6 @@
 /** Gossip calls all members alive in these tests: the one that owns no replica of the key hears all others. */
 import { setImmediate as turn } from 'node:timers/promises';
+import { features } from '@kv/wire';
 import { afterEach, describe, expect, it } from 'vitest';
 import { keyspace, type SiblingKey, startSiblingKey, valuesOf } from '../../testing/sibling-key.ts';
 import { askAsClient } from '../../testing/test-client.ts';
@@ -14,6 +15,16 @@ const key = new TextEncoder().encode('key');
 /** Frames from these members to this one vanish, and nobody is told. */
 function deafen(member: TestMember, to: readonly TestMember[]): void {
   member.intercept = (frame, from) => void (to.some(({ id }) => id === from) || member.node?.receive(from, frame));
+}
+
+/** The member reads its frames only after this time. */
+function pause(member: TestMember, ms: number): void {
+  const held: [string, Uint8Array][] = [];
+  member.intercept = (frame, from) => void held.push([from, frame.slice()]);
+  cluster.time.set(ms, () => {
+    member.intercept = undefined;
+    for (const [from, frame] of held) member.node?.receive(from, frame);
+  });
 }
 
 async function timed<Result>(request: Promise<Result>): Promise<{ result: Result; tookMs: number }> {
@@ -64,6 +75,41 @@ describe('a sibling write', () => {
     cluster.time.set(1000, () => (a.intercept = undefined));
     expect(await put(a, 'value')).toMatchObject({ outcome: 'applied' });
     expect(valuesOf(await get(a, 3))).toEqual(['value']);
+  });
+});
+
+describe('a sibling write of a caller that has no other node, while one owner has crashed', () => {
+  /** The owner `b` pauses, and a get has shown that to `a`. */
+  async function start(): Promise<SiblingKey> {
+    const started = await startSiblingKey();
+    ({ cluster } = started);
+    await cluster.kill(started.c);
+    pause(started.b, 2500);
+    await cluster.get(started.a, 'key', { keyspace, timeoutMs: 1000 });
+    return started;
+  }
+
+  it('waits for an owner that pauses', async () => {
+    const { a, put } = await start();
+    expect(await put(a, 'value')).toMatchObject({ outcome: 'applied' });
+  });
+
+  it('does not wait if the link to that owner is lost too', async () => {
+    const { a, b, put } = await start();
+    cluster.cut(a, b);
+    const { result, tookMs } = await timed(put(a, 'value'));
+    expect(result).toMatchObject({ outcome: 'rejected', reason: 'too-few-replicas' });
+    expect(tookMs).toBeLessThan(1000);
+  });
+
+  it('is not rejected for a forwarding member of 0.9.0, which would not try again', async () => {
+    const { a, stranger, put } = await start();
+    const hello = stranger.node!.hello('node');
+    a.node!.checkHello({ ...hello, features: hello.features & ~features.release10, highestProtocol: 1 });
+    const outcomes: string[] = [];
+    cluster.tap((message) => message.type === 'sibling-write-reply' && outcomes.push(message.outcome));
+    await put(stranger, 'value', { askFirst: a.id });
+    expect(outcomes).toEqual(['applied']);
   });
 });
 

@@ -193,13 +193,14 @@ export class SiblingWrite extends RequestDriver<string, PutResult> {
   }
 
   /**
-   * A caller that cannot turn to another node waits for owners that may only have paused. After a lost link, they get just the time to
-   * answer a ping.
+   * A caller that cannot turn to another node waits for owners that may only have paused. If the quorum needs one whose link is lost,
+   * that owner gets just the time to answer a ping.
    */
   #awaitLinks(): readonly string[] {
     const { alarm, membership, options, responsiveness } = this.dependencies;
-    const hasLostLink = membership.reachable(this.plan.replicas).some((owner) => responsiveness.hasLostLink(owner));
-    if (this.plan.canFailOver === true || (hasLostLink && this.tookMs >= options.hintAfterMs))
+    const { canFailOver, needed, replicas } = this.plan;
+    const linked = membership.reachable(replicas).filter((owner) => !responsiveness.hasLostLink(owner));
+    if (canFailOver === true || (linked.length < needed && this.tookMs >= options.hintAfterMs))
       return this.#end('rejected', 'too-few-replicas');
     this.#isWaiting = true;
     this.lateAt = this.now() + Math.min(options.hintAfterMs, Math.max(lookAgainMs, this.tookMs / 2));
