@@ -2,6 +2,7 @@
 import { expect, it } from 'vitest';
 import { writeReply } from '../../testing/fake-answers.ts';
 import { FakeCluster } from '../../testing/fake-cluster.ts';
+import { connectWith, type Transport } from '../index.ts';
 
 async function start(nodes: number) {
   const cluster = new FakeCluster(nodes);
@@ -46,4 +47,29 @@ it('a sibling write that lacks links goes to a node that is no replica only if t
   other!.behaviour = writeReply(cluster, 'applied');
   cluster.stop(replica!);
   expect(await cluster.settle(values.set('key', 1))).toMatchObject({ outcome: 'applied' });
+});
+
+it('a get whose answer arrives slowly is sent once, although its node has answered a later request', async () => {
+  const cluster = new FakeCluster(3);
+  const { ports, time } = cluster;
+  let slowFrom = Infinity;
+  const transport: Transport = {
+    open: (address, handlers) => {
+      const trickle = (bytes: Uint8Array) =>
+        bytes.forEach((byte, at) => time.set((at * 2000) / bytes.length, () => handlers.received(Uint8Array.of(byte))));
+      const received = (bytes: Uint8Array) => (time.now < slowFrom ? handlers.received(bytes) : trickle(bytes));
+      return ports.transport.open(address, { ...handlers, received });
+    },
+  };
+  const values = (await cluster.settle(connectWith({ ...ports, transport }, 'kv://127.0.0.1:7400'))).keyspace();
+  await cluster.settle(values.get('key'));
+  const node = cluster.nodes.find((each) => each.got('get').length > 0)!;
+  // The answer to the put overtakes that to the get, which begins before an early hedge is due.
+  node.worksForMs = 1;
+  slowFrom = time.now + 2.75;
+  time.set(0.5, () => void values.set('key', 1));
+  time.set(1.25, () => (node.worksForMs = 0));
+  await cluster.settle(values.get('key'));
+  expect(node.got('put')).toHaveLength(1);
+  expect(cluster.nodes.flatMap((each) => each.got('get'))).toHaveLength(2);
 });

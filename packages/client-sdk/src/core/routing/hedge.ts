@@ -128,7 +128,8 @@ export class Hedge {
   isStuck(now: number): boolean {
     if (this.#stuckCheckAt > now || this.#attempt === undefined) return false;
     const { session, askedAt } = this.#attempt;
-    const isStuck = session.lastAnswered > askedAt && !this.#isKnownSlow(session, now);
+    // On a slow link the answer may be arriving, and a second copy would only take its bandwidth.
+    const isStuck = session.lastAnswered > askedAt && !session.isMidFrame && !this.#isKnownSlow(session, now);
     this.#stuckCheckAt = isStuck ? never : now + this.#delayMs;
     return isStuck;
   }

@@ -127,6 +127,8 @@ export class Session {
   readonly address: string;
   /** When the request that the node answered last was sent. A ping does not count, because it skips the node's queue. */
   lastAnswered = 0;
+  /** True if the last bytes have completed no frame. */
+  isMidFrame = false;
   readonly #handlers: SessionHandlers;
   readonly #link: Link;
   /** A client trusts its node, so a long frame gets all its memory at once. */
@@ -146,8 +148,6 @@ export class Session {
   #state: 'greeting' | 'open' | 'closed' = 'greeting';
   #features = 0;
   #isOutdated = false;
-  /** True if the last bytes have completed no frame. */
-  #isMidFrame = false;
   #heardAt: number;
   /** The operation id of the {@link ping} that has no answer yet. */
   #pingId: number | undefined;
@@ -201,7 +201,7 @@ export class Session {
 
   /** True if the answer to the only open request has begun to arrive. Then the link is slow, and not the node. */
   get isReceivingAnswer(): boolean {
-    return this.#isMidFrame && this.#sent.size === 1;
+    return this.isMidFrame && this.#sent.size === 1;
   }
 
   get owesPing(): boolean {
@@ -352,7 +352,7 @@ export class Session {
     this.#heardAt = this.#clock.monotonicMs();
     try {
       const frames = this.#decoder.push(chunk);
-      this.#isMidFrame = frames.length === 0;
+      this.isMidFrame = frames.length === 0;
       for (const frame of frames) this.#take(frame);
     } catch (error) {
       this.#lose(messageOf(error), error instanceof OtherCluster ? 'other-cluster' : undefined);
