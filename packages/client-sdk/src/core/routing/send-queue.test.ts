@@ -41,3 +41,25 @@ it('the send queue starts writes in call order, whatever its limit has become', 
   }
   expect([...started]).toEqual(Array.from({ length: calls }, (_, index) => index));
 });
+
+it('reads get a quarter of the limit while unanswered writes use all of it', () => {
+  const time = new VirtualTime();
+  const now = (): number => time.now;
+  const ports = { clock: time.clock, timers: time, heardAt: now, settledAt: now, outage: () => undefined };
+  const queue = new SendQueue(ports);
+  const started = { read: [] as Queued[], write: [] as Queued[] };
+  for (const kind of ['write', 'read'] as const) {
+    for (let n = 0; n < 100; n++) {
+      const queued: Queued = {
+        request: { kind, bytes: 0 },
+        call: new CallContext(time.now, {}, 5000),
+        begin: () => started[kind].push(queued),
+        refuse: (error) => expect.unreachable(error.message),
+      };
+      queue.enter(queued);
+    }
+  }
+  expect([started.write.length, started.read.length]).toEqual([64, 16]);
+  queue.left(started.read[0]!, 1);
+  expect([started.write.length, started.read.length]).toEqual([64, 17]);
+});

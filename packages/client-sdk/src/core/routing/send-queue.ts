@@ -14,6 +14,8 @@ import { SendLimit } from './send-limit.ts';
 
 /** Higher: faster for large values where nodes are far away. Lower: less is in doubt when a node is lost. */
 const maxBytesInFlight = 7 * 1024 * 1024;
+/** Reads may use this share of the limit even while writes use all of it: a backup holds up only writes. */
+const readShare = 0.25;
 /** A program can make more calls than fit in memory. */
 const maxWaitingBytes = 256 * 1024 * 1024;
 /** The memory charged for a queued request, beside its key and value. */
@@ -59,7 +61,7 @@ export class SendQueue {
   #lastLetIn: Kind = 'write';
   #waitingBytes = 0;
   readonly #limit = new SendLimit();
-  #inFlight = 0;
+  readonly #inFlight = { read: 0, write: 0 };
   #bytesInFlight = 0;
   readonly #refusals: RefusalTimer;
   /** Guards against recursion: an admitted request may end synchronously. */
@@ -77,7 +79,7 @@ export class SendQueue {
 
   /** Returns undefined if a new call may {@link enter}. Otherwise the promise resolves when the call must fail. */
   refusalFor(kind: Kind, terms: WaitTerms): Promise<void> | undefined {
-    if (this.#hasRoom || terms.signal?.aborted === true) return undefined;
+    if (this.#hasRoom(kind) || terms.signal?.aborted === true) return undefined;
     const { timeoutMs = 0, [patience]: patienceMs = waitShare * timeoutMs } = terms;
     const now = this.#ports.clock.monotonicMs();
     const queue = this.#waiting[kind];
@@ -88,7 +90,7 @@ export class SendQueue {
   }
 
   enter(queued: Queued): void {
-    if (this.#hasRoom) this.#begin(queued);
+    if (this.#hasRoom(queued.request.kind)) this.#begin(queued);
     else this.#wait(queued, this.#waiting);
   }
 
@@ -100,10 +102,9 @@ export class SendQueue {
   takesBack(queued: Queued, sentAt: number, suspend: () => void): boolean {
     this.#limit.refused(sentAt, this.#ports.clock.monotonicMs());
     // The request must leave no room behind, or a new call would pass all that wait.
-    if (this.#inFlight <= Math.ceil(this.#limit.requests)) return false;
+    if (this.#hasRoom(queued.request.kind, 1, 0)) return false;
     suspend();
-    this.#inFlight -= 1;
-    this.#bytesInFlight -= queued.request.bytes;
+    this.#count(queued, -1);
     this.#wait(queued, this.#takenBack);
     return true;
   }
@@ -121,10 +122,9 @@ export class SendQueue {
   }
 
   /** Records the end of an admitted request. */
-  left({ request, call }: Queued, afterMs: number): void {
-    this.#limit.ended(afterMs, call.timeoutMs);
-    this.#inFlight -= 1;
-    this.#bytesInFlight -= request.bytes;
+  left(queued: Queued, afterMs: number): void {
+    this.#limit.ended(afterMs, queued.call.timeoutMs);
+    this.#count(queued, -1);
     if (!this.#isLettingIn) this.#letIn();
   }
 
@@ -147,19 +147,27 @@ export class SendQueue {
       for (const waiting of [...read.all, ...write.all]) waiting.fail(closedError());
   }
 
-  get #hasRoom(): boolean {
-    return this.#inFlight < this.#limit.requests && this.#bytesInFlight < maxBytesInFlight;
+  /** @param leaving the number of requests of this kind that do not count */
+  #hasRoom(kind: Kind, leaving = 0, bytes = this.#bytesInFlight): boolean {
+    const { read, write } = this.#inFlight;
+    const limit = this.#limit.requests;
+    if (kind === 'read' && read - leaving < readShare * limit) return true;
+    return read + write - leaving < limit && bytes < maxBytesInFlight;
+  }
+
+  #count({ request }: Queued, change: 1 | -1): void {
+    this.#inFlight[request.kind] += change;
+    this.#bytesInFlight += change * request.bytes;
   }
 
   #begin(queued: Queued): void {
-    this.#inFlight += 1;
-    this.#bytesInFlight += queued.request.bytes;
+    this.#count(queued, 1);
     queued.begin();
   }
 
   #letIn(): void {
     this.#isLettingIn = true;
-    while (this.#hasRoom) {
+    for (;;) {
       const [read, write] = [this.#firstOf('read'), this.#firstOf('write')];
       const isReadNext = write === undefined || (read !== undefined && this.#lastLetIn === 'write');
       const next = isReadNext ? read : write;
@@ -170,8 +178,9 @@ export class SendQueue {
     this.#isLettingIn = false;
   }
 
+  /** Returns undefined also if this kind has no room. */
   #firstOf(kind: Kind): QueueWait | undefined {
-    return this.#takenBack[kind].first ?? this.#waiting[kind].first;
+    return this.#hasRoom(kind) ? (this.#takenBack[kind].first ?? this.#waiting[kind].first) : undefined;
   }
 
   #wait(queued: Queued, queues: Record<Kind, WaitQueue<QueueWait>>): void {
