@@ -125,6 +125,7 @@ export class ClusterNode {
       (message, call) => clientRequest(message.type).serve(message, call, parts, this.watches),
       {
         queue: parts.work,
+        backupBarrier: parts.backupBarrier,
         clock: parts.clock,
         traffic: parts.traffic,
         requestTimeoutMs: parts.options.requestTimeoutMs,

@@ -60,3 +60,19 @@ it('refuses the requests that wait when it stops', async () => {
   await cluster.members[0]!.node!.close();
   expect(ended[0]).toBe('NOT_READY');
 });
+
+it('writes that a backup holds take no room from reads, and wait for their turn once they are released', async () => {
+  const node = cluster.members[0]!.node!;
+  const refused = ({ code }: { code: string }) => ended.push(code);
+  await node.copies.hold(60_000);
+  for (let n = 0; n < 100; n += 1) {
+    entrance.delete(undefined, { keyspace: 'default', key: keyOf(`${n}`) }, vi.fn(), refused);
+    change([`${n}`], {});
+  }
+  for (let n = 0; n < 12; n += 1) entrance.get(undefined, { keyspace, key: keyOf(`${n}`) }, vi.fn(), refused);
+  expect(node.status().work).toMatchObject({ running: 12, waiting: 0 });
+  node.copies.release();
+  const { running, waiting } = node.status().work!;
+  expect([running + waiting, ended]).toEqual([212, []]);
+  expect(running).toBeLessThanOrEqual(64);
+});

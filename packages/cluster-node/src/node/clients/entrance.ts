@@ -41,6 +41,7 @@ import type { Refused } from '../../coordinator/request/request-driver.ts';
 import { knownKeyspace } from '../../coordinator/request/request-plan.ts';
 import type { ScanRequest, ScanResult } from '../../coordinator/scan/scan-request.ts';
 import type { AccessControl, Caller } from '../../services/access/access-control.ts';
+import type { BackupBarrier } from '../../services/backup/backup-barrier.ts';
 import type { Admission } from './admission.ts';
 import { BudgetShare, type ClientBudget } from './byte-budget.ts';
 import type { ClientCall, KeyspaceRef } from './client-call.ts';
@@ -99,6 +100,7 @@ type Begin<Request, Result> = (request: Request, done: (result: Result) => void,
 /** Makes requests wait for their turn. */
 interface Pacing extends Partial<Uses<'clock' | 'traffic'>> {
   readonly queue: WorkQueue;
+  readonly backupBarrier?: Pick<BackupBarrier, 'areHeld' | 'delay'>;
   readonly requestTimeoutMs: number;
   readonly hasExpired: (timeoutMs: number) => boolean;
 }
@@ -369,7 +371,10 @@ export class Entrance {
     begin: Begin<Request, Result>,
   ): void {
     if (work === undefined || this.#pacing === undefined) return begin(request, done, refuse);
-    const { queue, requestTimeoutMs, hasExpired, clock } = this.#pacing;
+    const { queue, requestTimeoutMs, hasExpired, clock, backupBarrier } = this.#pacing;
+    // A held write needs no CPU time. In the queue it would take the room of reads, and look like overload.
+    if (work.isWrite === true && backupBarrier?.areHeld === true)
+      return void backupBarrier.delay(() => this.#inTurn(work, request, done, refuse, begin), refuse);
     const { keyspace, timeoutMs = requestTimeoutMs, maxWaitMs, tenant, transaction } = request;
     if (transaction !== 'continues' && hasExpired(timeoutMs)) return refuse(expired);
     const slot = transaction === 'continues' || work.isUrgent === true ? queue.resume(work) : queue.enter(work);

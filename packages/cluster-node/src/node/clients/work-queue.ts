@@ -28,6 +28,8 @@ export interface Work {
   readonly keys?: readonly string[] | undefined;
   /** True for a get, and for a write in an eventual keyspace. */
   readonly isOneRound?: boolean;
+  /** True if a backup delays it. */
+  readonly isWrite?: boolean;
   /** True if it counts against the limit, but never waits. */
   readonly isUrgent?: boolean;
   /** True for the retry of a change that may have begun elsewhere. A refusal would leave its outcome unknown, so it passes new work. */

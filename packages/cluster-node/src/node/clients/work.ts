@@ -6,9 +6,10 @@ import { writesLock } from '../../coordinator/request/lock-rules.ts';
 import type { Work } from './work-queue.ts';
 
 export const readWork: Work = { lane: 'read', cost: 1, isOneRound: true };
-export const writeWork: Work = { lane: 'write', cost: 1, isOneRound: true };
+export const writeWork: Work = { lane: 'write', cost: 1, isOneRound: true, isWrite: true };
 /** A change of a strong key. */
-export const changeWork: Work = { lane: 'write', cost: 1 };
+export const changeWork: Work = { lane: 'write', cost: 1, isWrite: true };
+const firstReadWork: Work = { ...changeWork, isWrite: false };
 /** A late renewal would end the work of the lock's holder. A call that takes a lock has waited already, to read its key. */
 const lockWork: Work = { ...changeWork, isUrgent: true };
 /** A page asks several owners, and may take some rounds. */
@@ -22,17 +23,17 @@ export function workOfKeys(count: number, keys?: readonly string[]): Work {
 
 /** A page of a restore stays out of the lane of puts, so that the writes of applications do not wait behind it. */
 export function workOfPage(records: number): Work {
-  return { lane: 'bulk', cost: Math.max(1, records), isOneRound: true };
+  return { lane: 'bulk', cost: Math.max(1, records), isOneRound: true, isWrite: true };
 }
 
 /** A change that only checks its keys holds none. */
 export function workOfParts(parts: readonly AtomicPart[], keyspaceId: number, isInDoubt = false): Work {
   const writes = parts.some(({ to }) => to !== undefined);
-  const work = workOfKeys(
+  const { lane, cost, keys } = workOfKeys(
     parts.length,
     writes ? parts.map(({ key }) => nameOfKey({ partition: 0, keyspaceId, key })) : undefined,
   );
-  return isInDoubt ? { ...work, isInDoubt } : work;
+  return { lane, cost, keys, isInDoubt, isWrite: true };
 }
 
 /** The work of a command that is known only by its kind and its number of keys. */
@@ -44,7 +45,7 @@ export function workOfCommand(kind: 'read' | 'write' | 'scan', keys: number): Wo
 
 /** The first read of a transaction counts as the change that follows it. */
 export function workOfGet(beginsTransaction: boolean): Work {
-  return beginsTransaction ? changeWork : readWork;
+  return beginsTransaction ? firstReadWork : readWork;
 }
 
 export function workOfChange(change: Change | ChangeRequest): Work {
