@@ -50,7 +50,7 @@ const firstOutageMs = 10_000;
 const laterOutageMs = 30_000;
 
 /**
- * Tries again while ranges are handed over, and for a short time after a member has failed.
+ * Tries again while ranges are handed over, and for a short time after a member has failed that had answered before.
  * @param isRepeated true if the backup begins again
  * @throws CommandError
  */
@@ -95,14 +95,35 @@ async function reachMembers(endpoint: Endpoint, dataCentre: string | undefined, 
   );
   if (doubtful.length > 0)
     throw new CommandError(`${doubtful.map(({ name }) => name).join(', ')} did not answer lately`, unsettled);
+  const askedMs = performance.now();
   const failures = await findSilent(endpoint, holdersIn(members));
   const [failure] = failures.values();
   if (failure === undefined) return members;
   for (const id of failures.keys()) silent.add(id);
-  // Waiting does not help if the cluster hears a member that this command cannot reach, unless it is joining or leaving.
-  const steady = (await readStatus(endpoint)).members.filter(({ state, change }) => state === 'alive' && !change);
-  const lasting = steady.map(({ id }) => failures.get(id)).find((error) => error !== undefined);
-  throw lasting ?? new CommandError(failure.message, unsettled);
+  const failed = holdersIn(members).filter(({ id }) => failures.has(id));
+  const { id = '' } = (await findHeard(endpoint, failed, askedMs)) ?? {};
+  // Waiting does not help if the cluster hears a member that this command cannot reach.
+  const lasting = failures.get(id);
+  throw new CommandError((lasting ?? failure).message, lasting?.code ?? unsettled);
+}
+
+/**
+ * Returns one of these members that the cluster has heard since that time, or undefined if all have stopped, restarted, or are joining
+ * or leaving. A node that has stopped counts as alive for some seconds, so its state alone proves nothing.
+ */
+async function findHeard(endpoint: Endpoint, some: readonly Member[], sinceMs: number): Promise<Member | undefined> {
+  for (; ; await pause(2 * firstPauseMs)) {
+    const passedMs = performance.now() - sinceMs;
+    const { members, clockOffsets = [] } = await readStatus(endpoint);
+    const steady = members.filter(({ state, change }) => state === 'alive' && !change);
+    const left = some.filter(({ id, generation }) =>
+      steady.some((now) => now.id === id && now.generation === generation),
+    );
+    const heard = left.find(({ name }) =>
+      clockOffsets.some(({ member, ageMs }) => member === name && ageMs < passedMs),
+    );
+    if (heard !== undefined || left.length === 0 || passedMs >= firstOutageMs) return heard ?? left[0];
+  }
 }
 
 /**

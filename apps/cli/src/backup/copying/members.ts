@@ -8,7 +8,10 @@ import { askAny } from '../../admin/ask.ts';
 import type { Endpoint } from '../../admin/endpoint.ts';
 import { CommandError, usageError } from '../../terminal/command-error.ts';
 
-export type Member = Pick<StatusView['members'][number], 'id' | 'name' | 'address' | 'state' | 'change' | 'dataCentre'>;
+export type Member = Pick<
+  StatusView['members'][number],
+  'id' | 'name' | 'address' | 'state' | 'change' | 'dataCentre' | 'generation'
+>;
 
 export interface Members extends Pick<StatusView, 'clusterId' | 'founding' | 'epoch' | 'keyspaces'> {
   readonly present: readonly Member[];
