@@ -34,12 +34,9 @@ async function backUpThrough(faults: (() => Promise<unknown>)[], options: Partia
   const reasons: string[] = [];
   const restarting = async () => (fault = undefined);
   const interrupted = (reason: string) => void reasons.push(reason);
-  const copied = await copyCluster(findEndpoint(undefined), target, {
-    name: 'one',
-    restarting,
-    interrupted,
-    ...options,
-  });
+  const all = { name: 'one', restarting, interrupted, ...options };
+  // A backup may fail before the fault has ended, and the next one must not meet it.
+  const copied = await copyCluster(findEndpoint(undefined), target, all).finally(() => fault);
   return { ...copied, reasons };
 }
 
