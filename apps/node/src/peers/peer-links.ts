@@ -59,6 +59,10 @@ export class PeerLinks implements Transport {
     return this.#peers.get(member)?.link.trouble;
   }
 
+  heardOf(member: string): void {
+    this.#peers.get(member)?.link.heardOf();
+  }
+
   /** Call it when bytes arrive from `member`. */
   heard(member: string): void {
     const peer = this.#peers.get(member);

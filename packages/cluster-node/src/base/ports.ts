@@ -48,9 +48,11 @@ export interface Transport {
   queuedBytes(to: string): number;
   /** Returns undefined while the link to the member works, or has not been used. Without it, this member finds no broken links. */
   troubleWith?(member: string): LinkTrouble | undefined;
+  /** Called while the link is in trouble, although gossip shows that the member runs. So a new connection may work. */
+  heardOf?(member: string): void;
 }
 
-/** `unreachable`: the link was lost, and has not worked since. `large-frames`: connections open, but stall at their first large frame. */
+/** `unreachable`: the link was lost and has not worked since, or its bytes are not acknowledged. `large-frames`: connections open, but stall at their first large frame. */
 export type LinkTrouble = 'unreachable' | 'large-frames';
 
 /** Records spans for the requests that belong to a trace. */

@@ -65,6 +65,10 @@ export class TcpTransport implements Transport {
     return this.#links.get(member)?.trouble;
   }
 
+  heardOf(member: string): void {
+    this.#links.get(member)?.heardOf();
+  }
+
   #accept(socket: TcpSocket, node: ClusterNode, receive: (from: string, frame: Uint8Array) => void): void {
     const cutter = new FrameCutter();
     let peer: { readonly id: string; readonly acks: AckSender } | undefined;

@@ -70,6 +70,8 @@ const starvedFactor = 4;
 const maxStarvedMs = 2 * maxHedgeDelayMs;
 /** A request may be stuck at each of three replicas, and still has the time for a node that reaches them. */
 const stuckShare = 1 / 4;
+/** A large write may still be on its way between the nodes, over a link as narrow as this. A second one would only slow it down. */
+const narrowLinkBytesPerMs = 25;
 const never = Number.POSITIVE_INFINITY;
 
 export class Hedge {
@@ -115,7 +117,9 @@ export class Hedge {
     this.#silenceCheckAt = now + this.#delayMs;
     const share = this.#request.rules?.isCostly === true ? 2 * stuckShare : stuckShare;
     // A change of the topology needs no replicas, and may wait long for every node.
-    if (this.#request.to.keyspaceId !== 0) this.#stuckCheckAt = now + Math.max(maxHedgeDelayMs, share * timeMs);
+    if (this.#request.to.keyspaceId !== 0)
+      this.#stuckCheckAt =
+        now + Math.max(maxHedgeDelayMs, share * timeMs, this.#request.bytes / narrowLinkBytesPerMs);
     if (kind !== undefined)
       this.#lateCheckAt = this.#dependencies.quick?.lateAt(this.#dependencies, this.#attempt, kind) ?? never;
   }

@@ -105,7 +105,8 @@ export class BrokenLinks implements Service {
 
   /** A lost link dials only for a frame, and in a large cluster none may come for a minute. */
   #ping(to: string, now: number): void {
-    const { handshake, peers } = this.#parts;
+    const { handshake, peers, transport } = this.#parts;
+    transport.heardOf?.(to);
     if (handshake.hasGreeted(to) && !handshake.knowsFeature(to, features.release5)) return;
     void peers.call({ to, keyspaceId: 0, message: { type: 'ping' }, deadline: now + judgeEveryMs });
   }

@@ -21,6 +21,8 @@ const maxStuckChecks = 10;
  */
 const idleAckMs = 8000;
 const maxQuietChecks = 14;
+/** A healthy peer acknowledges within this many checks. */
+const usualChecks = 2;
 
 /** Calls `check` every second, until the returned timer is cancelled. */
 function everySecond({ timers }: LinkTime, check: () => void): Timer {
@@ -61,7 +63,10 @@ export class AckSender {
   }
 }
 
-/** The sender's side, for one connection. */
+/**
+ * The sender's side, for one connection. It calls a connection dead only if its peer has shown life meanwhile. A new connection to a
+ * paused peer would not work either, and the old one goes on after the pause.
+ */
 export class AckWatch {
   readonly #timer: Timer;
   #sentBytes = 0;
@@ -70,12 +75,15 @@ export class AckWatch {
   #stuckChecks = 0;
   /** The checks since the last acknowledgement. */
   #quietChecks = 0;
+  /** The checks since the peer first showed life while its acknowledgement was late. */
+  #aliveChecks: number | undefined;
 
   /** @param dead the owner must then call {@link stop} */
   constructor(time: LinkTime, dead: (reason: string) => void) {
     this.#timer = everySecond(time, () => {
       this.#quietChecks += 1;
       if (this.#sentBytes > this.#ackedBytes) this.#stuckChecks += 1;
+      if (this.#aliveChecks === undefined || (this.#aliveChecks += 1) <= usualChecks) return;
       if (this.#stuckChecks >= maxStuckChecks) dead(`no byte arrived for ${maxStuckChecks} s`);
       else if (this.#quietChecks >= maxQuietChecks) dead(`no acknowledgement came for ${maxQuietChecks} s`);
     });
@@ -83,7 +91,17 @@ export class AckWatch {
 
   /** True if the acknowledgement of some bytes is late. */
   get isStuck(): boolean {
-    return this.#stuckChecks > 2;
+    return this.#stuckChecks > usualChecks;
+  }
+
+  /** True if the connection is about to count as dead, unless its peer is paused. */
+  get isInDoubt(): boolean {
+    return this.#stuckChecks >= maxStuckChecks / 2 || this.#quietChecks >= maxQuietChecks - usualChecks;
+  }
+
+  /** Call it for each sign that the peer runs. */
+  peerIsAlive(): void {
+    if (this.isInDoubt) this.#aliveChecks ??= 0;
   }
 
   /** Returns the bytes that were sent so far. */
@@ -99,6 +117,7 @@ export class AckWatch {
     const gained = (count - (this.#ackedBytes % linkAckModulus) + linkAckModulus) % linkAckModulus;
     this.#quietChecks = 0;
     if (gained > 0) this.#stuckChecks = 0;
+    if (!this.isInDoubt) this.#aliveChecks = undefined;
     return (this.#ackedBytes = Math.min(this.#sentBytes, this.#ackedBytes + gained));
   }
 

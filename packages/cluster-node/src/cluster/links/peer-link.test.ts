@@ -10,7 +10,7 @@ function open({ isOld = false } = {}) {
   const virtual = new VirtualTime();
   const time = { clock: virtual, timers: virtual };
   const hello = { features: isOld ? features.release9 : features.release10, highestProtocol: 10 } as Hello;
-  const path = { maxBytes: Infinity, bytesPerSecond: Infinity, isCut: false };
+  const path = { maxBytes: Infinity, bytesPerSecond: Infinity, isCut: false, isHeard: true };
   const connections: { isDead: boolean; unread: number; acks?: AckSender }[] = [];
   const losses: string[] = [];
   const dial = (events: LinkEvents) => {
@@ -35,7 +35,7 @@ function open({ isOld = false } = {}) {
       const bytes = Math.min(connection.unread, path.bytesPerSecond);
       connection.unread -= bytes;
       connection.acks?.read(bytes);
-      link.heard();
+      if (path.isHeard) link.heard();
       virtual.advance(1000);
     }
   };
@@ -71,7 +71,7 @@ describe('a link whose peer is heard on the other connection', () => {
     pass(100);
     expect([losses, link.trouble]).toEqual([[], undefined]);
     connections[0]!.isDead = true;
-    pass(15);
+    pass(16);
     expect([losses, link.trouble]).toEqual([['no acknowledgement came for 14 s'], 'unreachable']);
   });
 
@@ -100,6 +100,30 @@ describe('a link whose peer is heard on the other connection', () => {
     send(10_000, true);
     pass(100);
     expect([losses, link.trouble]).toEqual([[], undefined]);
+  });
+});
+
+describe('a link whose peer is silent', () => {
+  it.each(['idle', 'in use'])('keeps a connection that is %s while the peer pauses, and afterwards', (use) => {
+    const { connections, losses, pass, path, send } = open();
+    [path.isHeard, connections[0]!.isDead] = [false, true];
+    if (use !== 'idle') send();
+    pass(use === 'idle' ? 61 : 64);
+    [path.isHeard, connections[0]!.isDead] = [true, false];
+    if (use !== 'idle') connections[0]!.unread += 50;
+    pass(60);
+    expect(losses).toEqual([]);
+  });
+
+  it('gives up a dead connection once gossip shows that the peer runs', () => {
+    const { connections, link, losses, pass, path, send } = open();
+    [path.isHeard, connections[0]!.isDead] = [false, true];
+    send();
+    pass(6);
+    expect([link.trouble, losses]).toEqual(['unreachable', []]);
+    link.heardOf();
+    pass(5);
+    expect(losses).toEqual(['no byte arrived for 10 s']);
   });
 });
 

@@ -6,7 +6,7 @@
  * idle ──send──▶ connecting ──hello──▶ open ──lost──▶ backoff ──send, or a reply waits──▶ connecting …
  *
  * TCP may keep a dead connection for a quarter of an hour, so two rules give it up. A peer that owes an answer must send something,
- * on any connection. And it must acknowledge the bytes of this very connection (`link-acks.ts`).
+ * on any connection. And a peer that runs must acknowledge the bytes of this very connection (`link-acks.ts`).
  */
 import type { Hello } from '@kv/wire';
 import { releaseOf } from '@kv/wire/internal';
@@ -110,7 +110,7 @@ export class PeerLink {
 
   get trouble(): LinkTrouble | undefined {
     if (this.#largeFrames.areDropped(this.#now())) return 'large-frames';
-    return this.#failures > 0 ? 'unreachable' : undefined;
+    return this.#failures > 0 || this.#acks?.isInDoubt === true ? 'unreachable' : undefined;
   }
 
   /** The flags are those of `Transport.send`. */
@@ -133,11 +133,17 @@ export class PeerLink {
 
   /** Call it when bytes arrive on the connection that the peer has opened. On a slow link, a whole frame may take a minute. */
   heard(): void {
+    this.heardOf();
     this.#clearSilence();
     if (!this.#isRefused) this.#endBackoffBy(this.#lostAt + heardBackoffMs);
     if (!this.#isSilent) return;
     this.#isSilent = false;
     if (this.#openSince !== undefined && !this.#isRefused) this.#accepted();
+  }
+
+  /** See `Transport.heardOf`. */
+  heardOf(): void {
+    this.#acks?.peerIsAlive();
   }
 
   /**
