@@ -198,7 +198,7 @@ describe.skipIf(whyNot !== undefined)(`docs/operations${whyNot ? ` (${whyNot})` 
   });
 
   it('lets the cluster choose its size', async () => {
-    const [, allow = '', ask = ''] = await blocksOf('autoscaling');
+    const [, allow = ''] = await blocksOf('autoscaling');
     const [, again = ''] = await blocksOf('set-up');
     for (const [index, host] of servers.entries()) {
       await type(host, allow);
@@ -207,7 +207,7 @@ describe.skipIf(whyNot !== undefined)(`docs/operations${whyNot ? ` (${whyNot})` 
     }
     const variables = /^export .*$/m.exec(printed)?.[0] ?? '';
     const isDecided = async (): Promise<void> => {
-      const scaling = JSON.parse(await type(ownMachine, `${variables}; ${ask} --json`)) as object;
+      const scaling = JSON.parse(await type(ownMachine, `${variables}; kv autoscaler --json`)) as object;
       expect(scaling).toMatchObject({ members: 3, wanted: 3, decision: { acts: true, rule: 'steady' } });
     };
     await vi.waitFor(isDecided, { interval: 500 });

@@ -31,11 +31,27 @@ it.each([1, 3])(
       for (let key = 0; !isOver; key += 1) await Promise.all([values.get(`${key % 16}`), pause(5)]);
     };
     // A value of this size gets no early hedge.
-    const write = values.set('key', 'x'.repeat(100_000)).finally(() => (isOver = true));
+    const write = values.set('key', 'x'.repeat(100_000), { timeoutMs: 10_000 }).finally(() => (isOver = true));
     expect((await cluster.settle(Promise.all([write, keepReading()])))[0]).toMatchObject({ outcome: 'applied' });
     expect(cluster.nodes.flatMap((node) => node.got('put'))).toHaveLength(count + 1);
   },
 );
+
+it('a large write is not repeated while it may still be crossing a narrow link between the nodes', async () => {
+  const { cluster, kv, pause } = await start(3);
+  const values = kv.keyspace();
+  for (const node of cluster.nodes) {
+    const serve = node.behaviour;
+    node.behaviour = (message) => (message.type === 'put' ? 'silence' : serve(message, node));
+  }
+  let isOver = false;
+  const keepReading = async () => {
+    for (let key = 0; !isOver; key += 1) await Promise.all([values.get(`${key % 16}`), pause(50)]);
+  };
+  const write = values.set('key', 'x'.repeat(500_000)).catch(() => (isOver = true));
+  await cluster.settle(Promise.all([write, keepReading()]));
+  expect(cluster.nodes.flatMap((node) => node.got('put'))).toHaveLength(1);
+});
 
 it('a sibling write that lacks links goes to a node that is no replica only if the client misses a replica', async () => {
   const { cluster, kv } = await start(4);

@@ -71,7 +71,7 @@ const maxStarvedMs = 2 * maxHedgeDelayMs;
 /** A request may be stuck at each of three replicas, and still has the time for a node that reaches them. */
 const stuckShare = 1 / 4;
 /** A large write may still be on its way between the nodes, over a link as narrow as this. A second one would only slow it down. */
-const narrowLinkBytesPerMs = 25;
+const narrowLinkBytesPerMs = 50;
 const never = Number.POSITIVE_INFINITY;
 
 export class Hedge {
@@ -118,8 +118,7 @@ export class Hedge {
     const share = this.#request.rules?.isCostly === true ? 2 * stuckShare : stuckShare;
     // A change of the topology needs no replicas, and may wait long for every node.
     if (this.#request.to.keyspaceId !== 0)
-      this.#stuckCheckAt =
-        now + Math.max(maxHedgeDelayMs, share * timeMs, this.#request.bytes / narrowLinkBytesPerMs);
+      this.#stuckCheckAt = now + Math.max(maxHedgeDelayMs, share * timeMs, this.#request.bytes / narrowLinkBytesPerMs);
     if (kind !== undefined)
       this.#lateCheckAt = this.#dependencies.quick?.lateAt(this.#dependencies, this.#attempt, kind) ?? never;
   }
