@@ -46,7 +46,7 @@ it('a large write is not repeated while it may still be crossing a narrow link b
   }
   let isOver = false;
   const keepReading = async () => {
-    for (let key = 0; !isOver; key += 1) await Promise.all([values.get(`${key % 16}`), pause(50)]);
+    for (let key = 0; !isOver; key += 1) await Promise.all([values.get(`${key % 16}`), pause(5)]);
   };
   const write = values.set('key', 'x'.repeat(500_000)).catch(() => (isOver = true));
   await cluster.settle(Promise.all([write, keepReading()]));

@@ -17,7 +17,7 @@ function watching(first: Session, next: Session, { isBusy = false, hasBudget = f
     hedges: { take: () => hasBudget },
     peers: { heardAt: next.heardAt, at: () => peer },
   } as unknown as HedgeDependencies;
-  const request = { kind: 'write', to: { keyspaceId: 1 }, rules: { isCostly } } as Request<unknown>;
+  const request = { bytes: 0, kind: 'write', to: { keyspaceId: 1 }, rules: { isCostly } } as Request<unknown>;
   const hedge = new Hedge(dependencies, request, { best: () => 'next' } as Attempts);
   hedge.watch(first, undefined, 0, Infinity);
   return hedge;
