@@ -222,6 +222,14 @@ describe('runSeed', () => {
     },
   );
 
+  it.each([17, ...inSoak(9008, 9014)])(
+    'replaces dead connections, and names broken links, seed %i',
+    { tags: 'thorough' },
+    async (seed) => {
+      expect((await runClean('links', seed)).violations).toEqual([]);
+    },
+  );
+
   it('keeps keys available with a memtable that is smaller than a value', { tags: 'soak' }, async () => {
     expect((await runClean('membership', 720_108)).violations).toEqual([]);
   });

@@ -65,3 +65,11 @@ it('a reported pair stands once, only while both members are alive, and expires'
   pass(16);
   expect(links.all()).toEqual([]);
 });
+
+it('a report of large frames is passed on to their receiver, and a report that was passed on is not', () => {
+  const { links, sent, pass } = open();
+  links.receive('b', { type: 'broken-links', links: [{ from: 'b', to: 'c', cause: 'large-frames' }] });
+  links.receive('c', { type: 'broken-links', links: [{ from: 'old', to: 'b', cause: 'large-frames' }] });
+  pass(2);
+  expect(sent).toEqual(['broken-links to c']);
+});

@@ -35,7 +35,9 @@ export class BrokenLinks implements Service {
   #lostSince = new Map<string, number>();
   #own: readonly BrokenLink[] = [];
   readonly #received = new Map<string, { readonly links: readonly BrokenLink[]; readonly at: number }>();
-  #sent: readonly BrokenLink[] = [];
+  #passedOn: readonly BrokenLink[] = [];
+  /** The last report to each member, unless it was empty. */
+  readonly #sent = new Map<string, string>();
   #judgeAt = 0;
   #repeatAt = 0;
 
@@ -63,7 +65,7 @@ export class BrokenLinks implements Service {
 
   /** The member may have missed the last report. */
   connected(member: string): void {
-    if (this.#sent.length > 0) this.#sendTo(member);
+    this.#sendTo(member, true);
   }
 
   tick(): void {
@@ -73,16 +75,15 @@ export class BrokenLinks implements Service {
     this.#judgeAt = now + judgeEveryMs;
     const others = topology().state.members.flatMap(({ id }) => (id === self ? [] : id));
     this.#judge(others, now);
-    // Only the sender notices that large frames are dropped, and some members may hear only their receiver.
-    const toSelf = this.#reported().flatMap(([by, links]) =>
-      links.filter(({ from, to, cause }) => from === by && to === self && cause === 'large-frames'),
+    // Only the sender notices that large frames are dropped, and its report to their receiver is stuck behind them. So the others
+    // pass it on to the receiver, and the receiver to the members that hear only it.
+    this.#passedOn = this.#reported().flatMap(([by, links]) =>
+      links.filter(({ from, cause }) => from === by && cause === 'large-frames'),
     );
-    const links = [...this.#own, ...toSelf];
-    const isSame = JSON.stringify(links) === JSON.stringify(this.#sent);
-    if (isSame && (links.length === 0 || now < this.#repeatAt)) return;
-    this.#sent = links;
-    this.#repeatAt = now + repeatMs;
-    for (const member of others) this.#sendTo(member);
+    if (this.#own.length + this.#passedOn.length + this.#sent.size === 0) return;
+    const isRepeated = now >= this.#repeatAt;
+    if (isRepeated) this.#repeatAt = now + repeatMs;
+    for (const member of new Set([...others, ...this.#sent.keys()])) this.#sendTo(member, isRepeated);
   }
 
   #judge(others: readonly string[], now: number): void {
@@ -118,9 +119,16 @@ export class BrokenLinks implements Service {
     return Array.from(this.#received, ([member, { links }]) => [member, links]);
   }
 
-  #sendTo(member: string): void {
-    const { handshake, peers, stateOf } = this.#parts;
-    if (stateOf(member) === 'down' || !handshake.knowsRelease(member, 10)) return;
-    peers.send(member, { type: 'broken-links', links: this.#sent });
+  /** @param isRepeated true if the member gets an unchanged report too, unless that is empty */
+  #sendTo(member: string, isRepeated: boolean): void {
+    const { handshake, peers, self, stateOf, topology } = this.#parts;
+    const links = [...this.#own, ...this.#passedOn.filter(({ to }) => to === self || to === member)];
+    const report = links.length === 0 ? undefined : JSON.stringify(links);
+    if (report === this.#sent.get(member) && (report === undefined || !isRepeated)) return;
+    const reads =
+      topology().member(member) !== undefined && stateOf(member) !== 'down' && handshake.knowsRelease(member, 10);
+    if (reads) peers.send(member, { type: 'broken-links', links });
+    if (reads && report !== undefined) this.#sent.set(member, report);
+    else this.#sent.delete(member);
   }
 }
