@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { areTooFewLeft, howToSave } from './members.ts';
+import { areTooFewLeft, howToBringBack, howToSave } from './members.ts';
 
 it.each([
   [{ mode: 'eventual', dataCentres: { berlin: 3, paris: 3 } }, 1],
@@ -37,4 +37,13 @@ it('while a data centre is down, the error says how to save the keyspaces that h
     'a strong keyspace cannot be read without most of its replicas: locks',
     'if berlin will not return, run kv remove --data-centre berlin, and then make a backup',
   ]);
+});
+
+it('the error does not say to start a node that runs', () => {
+  const members = [
+    { name: 'a', state: 'alive', health: { problems: [] } },
+    { name: 'b', state: 'down', health: { problems: ['cannot-sync'] } },
+    { name: 'c', state: 'down' },
+  ];
+  expect(howToBringBack({ members } as never)).toBe('check the disk of b, and start c');
 });

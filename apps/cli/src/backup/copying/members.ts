@@ -201,12 +201,21 @@ async function explainShortage(endpoint: Endpoint, status: Status): Promise<Comm
     const up = withoutWitnesses(status.members).find(({ state }) => state !== 'down')?.dataCentre;
     const isSiteDown = up !== undefined && howToSave(status, status.keyspaces).length > 0;
     const remedy = isSiteDown ? `. To save what is left, add --data-centre ${up}` : '';
-    return new CommandError(`${tooFew}: start ${down.join(', ')} first${remedy}`, 'MEMBER_DOWN');
+    return new CommandError(`${tooFew}: ${howToBringBack(status)} first${remedy}`, 'MEMBER_DOWN');
   }
   const { state } = (await askAny(endpoint, 'GET', '/v1/cluster/plan')) as PlanView;
   if (state === 'paused')
     return new CommandError(`${tooFew}: resume the move, which replaces lost replicas`, 'TOO_FEW_REPLICAS');
   return new CommandError(`${tooFew}: some ranges are still being handed over to their new owners`, unsettled);
+}
+
+/** A node that is down but reports its health has stepped back. It runs, and returns once its disk works. */
+export function howToBringBack({ members }: Status): string {
+  const advise = (advice: string, isRunning: boolean): string[] => {
+    const meant = members.filter(({ state, health }) => state === 'down' && (health !== undefined) === isRunning);
+    return meant.length === 0 ? [] : [`${advice} ${meant.map(({ name }) => name).join(', ')}`];
+  };
+  return [...advise('check the disk of', true), ...advise('start', false)].join(', and ');
 }
 
 function namesIn({ members }: Status, wanted: Status['members'][number]['state']): string[] {
