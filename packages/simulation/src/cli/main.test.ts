@@ -35,7 +35,7 @@ describe('npm run simulate', () => {
     expect(report).toMatchObject({ scenario: 'eventual', seeds: 1, violations: 0, hashMismatches: 0 });
     expect(report.operations).toBeGreaterThan(300);
     expect(report.plantedBugs).toMatchObject({ planted: 0, found: 0, medianSeeds: null });
-    expect(Object.keys(report.faults)).toHaveLength(26);
+    expect(Object.keys(report.faults)).toHaveLength(29);
   });
 
   it('exits with 1 and names the replaying command when a promise was broken', async () => {
