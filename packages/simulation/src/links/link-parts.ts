@@ -1,4 +1,4 @@
-/** What the parts of a run of the scenario `links` share. */
+/** The state that the parts of a run of the scenario `links` share. */
 import type { SiteCluster } from '../centres/site-cluster.ts';
 import type { SimulatedNode } from '../cluster/simulated-node.ts';
 import type { Violation } from '../history/history.ts';

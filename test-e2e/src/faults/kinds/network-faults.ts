@@ -1,4 +1,4 @@
-/** What goes wrong between members: links that are cut, both ways or one, links that are slow, and forgotten connections. */
+/** The faults between members: links that are cut, both ways or one, links that are slow, and forgotten connections. */
 import { setTimeout as delay } from 'node:timers/promises';
 import type { SeededRandom } from '@kv/simulation';
 import type { FaultyCluster } from '../cluster/faulty-cluster.ts';

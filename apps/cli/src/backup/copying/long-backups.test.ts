@@ -1,4 +1,4 @@
-/** What a backup of hours meets: restarts, a limited rate, large files, and objects that the bucket refuses. */
+/** A backup of hours meets restarts, a limited rate, large files, and objects that the bucket refuses. */
 // @module-tag thorough
 import { randomBytes } from 'node:crypto';
 import { writeFileSync } from 'node:fs';

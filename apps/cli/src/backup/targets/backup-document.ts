@@ -125,7 +125,7 @@ export function writeDocument(target: Target, name: string, document: BackupDocu
   return writeJson(target, name + suffix, format, document);
 }
 
-/** Returns the names of all backups. Hidden files are none: macOS keeps the attributes of `NAME.json` in `._NAME.json`. */
+/** Returns the names of all backups. It skips hidden files: macOS keeps the attributes of `NAME.json` in `._NAME.json`. */
 export async function listDocuments(target: Target): Promise<string[]> {
   const files = (await target.list('')).filter((name) => name.endsWith(suffix) && !name.startsWith('.'));
   return files.map((name) => name.slice(0, -suffix.length));

@@ -85,7 +85,7 @@ const maxHedgeBurst = 10;
 export class Cluster implements ClusterView {
   readonly observers: Observers = new Observers();
   readonly calls: CallTracker;
-  /** What watches need, and other requests that belong to no call of a keyspace. */
+  /** The dependencies of watches, and of other requests that belong to no call of a keyspace. */
   readonly watching: WatchDependencies & RequestDriverDependencies & { readonly clock: WriteClock };
   readonly locking: LockDependencies;
   readonly #closed: AbortController;

@@ -47,7 +47,7 @@ import { type ClusterView, PreparedCalls, viewForLocks } from './calls.ts';
 import type { KeyspaceOptions, UpdateOptions } from './keyspace-options.ts';
 
 /**
- * What the function of `update` may return. `NoInfer` hides `undefined` from the compiler's rule for functions without a
+ * The result type of the function of `update`. `NoInfer` hides `undefined` from the compiler's rule for functions without a
  * `return`, so that they get the type `void` and select the deprecated overload. It works only if the union has an object type, so the last
  * member adds one for numbers and text.
  */

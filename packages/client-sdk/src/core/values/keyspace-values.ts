@@ -21,7 +21,7 @@ export interface StoredValue {
   readonly bytes: Uint8Array;
 }
 
-/** What an update writes, and the value that a read of it would give. */
+/** The write of an update, and the value that a read of it would give. */
 export interface Updated<Value> {
   readonly encoded?: EncodedValue;
   value?: Value | undefined;

@@ -102,7 +102,7 @@ function sloppyRisks(state: TopologyState, outage: Outage): Risk[] {
   return plain.map((keyspace) => ({ keyspace, needsConsent: !outage.isRoutine }));
 }
 
-/** What the rules for `local-quorum` judge. */
+/** The input of the rules for `local-quorum`. */
 interface Judged {
   readonly topology: RingTopology;
   readonly keyspace: TopologyKeyspace;

@@ -26,7 +26,7 @@ export interface SocketHandlers {
   closed(reason: string): void;
 }
 
-/** What the checks know of a connection. Times are virtual milliseconds. */
+/** The record of a connection, for the checks. Times are virtual milliseconds. */
 export interface TcpConnection {
   readonly from: string;
   readonly to: string;
