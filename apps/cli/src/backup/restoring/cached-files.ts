@@ -22,7 +22,7 @@ const maxBlocksInFlight = 32 * blocksInMebibyte;
 const maxRequestsInFlight = 64;
 
 export interface CachedFile {
-  /** Of the plain text. */
+  /** The size of the plain text, in bytes. */
   size(): Promise<number>;
   /** Returns fewer bytes only at the end of the file. @throws StorageError if one of its blocks is corrupted or unreadable */
   read(position: number, length: number, memory?: Uint8Array): Promise<Uint8Array>;
