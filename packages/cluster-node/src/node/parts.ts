@@ -96,6 +96,7 @@ import { ExpirySweeper } from '../services/purge/expiry-sweeper.ts';
 import { PurgeServer } from '../services/purge/purge-round.ts';
 import { Purger } from '../services/purge/purger.ts';
 import { purgeService } from '../services/purge/service.ts';
+import { FailedSources } from '../services/rebalance/failed-sources.ts';
 import { MovePlans } from '../services/rebalance/move-plans.ts';
 import { Rebalancer } from '../services/rebalance/rebalancer.ts';
 import { rebalanceService } from '../services/rebalance/service.ts';
@@ -240,6 +241,7 @@ export class Parts extends PartsBase implements Basics {
   readonly watches: Watches = this.strategies.watches(this);
   /** All incoming ranges share this window. */
   readonly throttle: SendWindow = new SendWindow(this);
+  readonly failedSources: FailedSources = new FailedSources(this);
   readonly room: Room = new Room(this);
   readonly damageRepair: DamageRepair = new DamageRepair(this);
   readonly scrubber: Scrubber = new Scrubber(this);

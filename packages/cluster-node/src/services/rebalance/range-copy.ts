@@ -43,6 +43,7 @@ import type { RecordCopy } from '../anti-entropy/record-copy.ts';
 import type { Repairer } from '../anti-entropy/repairer.ts';
 import type { Room } from '../room/room.ts';
 import { CatchUp, type CatchUpParts, type CopiedStep } from './catch-up.ts';
+import type { FailedSources } from './failed-sources.ts';
 
 export interface RangeCopyDependencies
   extends CatchUpParts,
@@ -53,6 +54,8 @@ export interface RangeCopyDependencies
   /** Strategies written for earlier releases may omit it. The receiver then stores each page at once. */
   readonly scheduler?: Scheduler;
   readonly deletions: PurgeCandidates;
+  /** Strategies written for earlier releases may omit it. */
+  readonly failedSources?: FailedSources;
   readonly peers: PeerRequests;
   readonly records: RecordCopy;
   readonly repairer: Repairer;
@@ -114,8 +117,11 @@ export class RangeCopy {
     this.#isStopped = true;
   }
 
-  /** Copies all pages, starting after the last key that is already here. */
-  async copyPages(from: string, isFirstAttempt: boolean): Promise<void> {
+  /**
+   * Copies all pages, starting after the last key that is already here.
+   * @param findStandIn may name another source in the same data centre. It is called when this range's turn has come
+   */
+  async copyPages(from: string, isFirstAttempt: boolean, findStandIn?: () => string | undefined): Promise<void> {
     const { counters, engine, room, transfers } = this.#dependencies;
     const throttle = transfers?.isRemote(from) === true ? unthrottled : this.#dependencies.throttle;
     let after = this.#copiedThrough ?? (await this.#lastKey());
@@ -123,13 +129,14 @@ export class RangeCopy {
     let written: Promise<void> = Promise.resolve();
     let release = await throttle.reserve(pageBytes, !isFirstAttempt);
     try {
+      const source = findStandIn?.() ?? from;
       for (;;) {
         // A move writes faster than flushes on a busy machine. It must wait before the engine stops the writes of clients too.
         const backlog = engine.flushBacklog();
         if (backlog !== undefined) await backlog;
         const { shortage } = room;
         if (shortage !== undefined) throw new Interrupted(shortage);
-        const { entries, isLast } = await this.#askPage(from, { keys: [], ...(after && { after }) });
+        const { entries, isLast } = await this.#askPage(source, { keys: [], ...(after && { after }) });
         if (after === undefined) counters.copiesTaken += 1;
         const last = entries.at(-1);
         if (last !== undefined) after = copyBytes(last.key);
@@ -364,13 +371,15 @@ export class RangeCopy {
   }
 
   #ask<Asking extends Question>(to: string, message: Asking): Promise<AnswerTo<Asking>> {
-    const { peers, clock, options, transfers } = this.#dependencies;
+    const { peers, clock, failedSources, options, transfers } = this.#dependencies;
     const { keyspaceId } = this.#step.range;
     return new Promise((answered, rejected) => {
       if (this.#isStopped) throw new Interrupted();
       const deadline = clock.monotonicMs() + options.requestTimeoutMs;
-      const failed = (_: unknown, reason: string): void =>
+      const failed = (_: unknown, reason: string): void => {
+        if (message.type === 'copy-range') failedSources?.add(to);
         rejected(new Interrupted(`${message.type} failed: ${reason}`));
+      };
       if (transfers?.isRemote(to) === true) transfers.ask<Asking>({ to, keyspaceId, message, answered, failed });
       else peers.ask<Asking>({ to, keyspaceId, message, deadline, answered, failed });
     });

@@ -14,6 +14,7 @@ import { recordsIn } from '../../replica/ranges/range-records.ts';
 import { RangeTree } from '../../replica/trees/range-tree.ts';
 import { RangeTrees } from '../../replica/trees/range-trees.ts';
 import { unsliced, VirtualTime } from '../../testing/virtual-time.ts';
+import { FailedSources } from './failed-sources.ts';
 import { RangeReceiver, type RangeReceiverDependencies } from './range-receiver.ts';
 
 interface Question {
@@ -102,6 +103,37 @@ it('ranges whose sender is down do not block the others in the send window', asy
     await setImmediate();
   }
   expect(pages).toBeGreaterThan(10);
+});
+
+it('a leave waits for a silent owner only with the ranges that have begun, and asks it again after ten minutes', async () => {
+  const time = new VirtualTime();
+  const asked: string[] = [];
+  const ask = ({ to, message, answered, failed }: Question): void => {
+    if (message.type !== 'copy-range') return;
+    asked.push(to);
+    if (to === 'silent') time.set(5000, failed);
+    else answered({ type: 'copied-range', entries, isLast: true, busyForMs: 0 });
+  };
+  const state = { members: [{ id: 'leaver' }], elastic: { leaving: [0] } };
+  const parts = {
+    clock: time,
+    failedSources: new FailedSources({ clock: time }),
+    handshake: { knowsFeature: () => true },
+    stateOf: () => 'alive',
+    throttle: new SendWindow({ clock: time, timers: time }),
+    topology: () => ({ state, keyspaceById: () => ({}), member: () => ({}), owners: () => ['leaver', 'silent'] }),
+  };
+  const receivers = Array.from({ length: 20 }, (_, at) => receiverFrom('leaver', ask, parts, at));
+  for (let now = 0; now < 7000; now += 250) {
+    for (const receiver of receivers) receiver.tick('copying');
+    await setImmediate();
+    time.advance(250);
+  }
+  expect(asked).toEqual([...Array<string>(3).fill('silent'), ...Array<string>(20).fill('leaver')]);
+  time.advance(600_000);
+  receiverFrom('leaver', ask, parts, 20).tick('copying');
+  await setImmediate();
+  expect(asked.at(-1)).toBe('silent');
 });
 
 it('the hash tree of a range is built once, however often the sender cannot compare it yet', async () => {

@@ -112,7 +112,7 @@ export class RangeReceiver {
     if (from !== undefined) {
       // The range is mostly empty now, and each page then adds its own entries to the tree. So nothing is read back.
       await this.copy.count();
-      if (!this.#hasPages) await this.copy.copyPages(this.#sourceOfPages(from), this.#attempts === 1);
+      if (!this.#hasPages) await this.#copyPages(from);
       this.#hasPages = true;
       // If writes arrive as fast as they are copied, the differences never become few. The handover then fetches more.
       for (let before = Infinity, found = 0; ; before = found) {
@@ -127,31 +127,31 @@ export class RangeReceiver {
    * Another owner gives the pages if the sender is remote, or if it leaves and would have to send all its data alone. That owner may
    * lack writes or have others, so this copy is compared with the sender's afterwards.
    */
-  #sourceOfPages(sender: string): string {
+  #copyPages(sender: string): Promise<void> {
     const { topology, transfers } = this.#dependencies;
+    const isFirstAttempt = this.#attempts === 1;
     if (transfers?.isRemote(sender) === true) {
       const [owner = sender] = this.#liveOthers(0);
-      return this.#mayStandIn(owner) ? owner : sender;
+      return this.copy.copyPages(this.#mayStandIn(owner) ? owner : sender, isFirstAttempt);
     }
-    if (!isLeaving(sender, topology().state)) return sender;
-    // Each failed attempt moves on to the next source, and at last to the sender.
-    return rotated([...this.#standInsFor(sender), sender], this.#attempts - 1)[0] ?? sender;
+    // After a failure the sender gives the pages, so a range waits in vain at most once.
+    const usesStandIn = isFirstAttempt && isLeaving(sender, topology().state);
+    return this.copy.copyPages(sender, isFirstAttempt, usesStandIn ? () => this.#standInFor(sender) : undefined);
   }
 
-  /** The healthy owners beside the sender, those in this member's rack first. The order differs by range, to spread the work. */
-  #standInsFor(sender: string): string[] {
-    const { health, self, stateOf, topology } = this.#dependencies;
+  /** A healthy owner beside the sender, if possible in this member's rack. The choice differs by range, to spread the work. */
+  #standInFor(sender: string): string | undefined {
+    const { failedSources, health, self, stateOf, topology } = this.#dependencies;
     const isHealthy = (owner: string): boolean => {
       const { problems = [], slow = false, overloaded = false } = health?.of(owner) ?? {};
       return stateOf(owner) === 'alive' && problems.length === 0 && !slow && !overloaded;
     };
     const owners = this.#otherOwners().filter(
-      (owner) => owner !== sender && isHealthy(owner) && this.#mayStandIn(owner),
+      (owner) => owner !== sender && isHealthy(owner) && failedSources?.has(owner) !== true && this.#mayStandIn(owner),
     );
     const { rack } = topology().member(self) ?? {};
     const inRack = owners.filter((owner) => rack !== undefined && topology().member(owner)?.rack === rack);
-    const elsewhere = owners.filter((owner) => !inRack.includes(owner));
-    return [inRack, elsewhere].flatMap((some) => rotated(some, this.job.range.partition));
+    return rotated(inRack.length > 0 ? inRack : owners, this.job.range.partition)[0];
   }
 
   /** Owners of releases before 0.8.0 give nothing while the place has a sender. */
