@@ -13,6 +13,8 @@ export interface JoinReport {
 const target: Target = { workload: 'join', against: 'streaming', must: 6, aim: 3, unit: '×' };
 /** With fewer bytes, V8's compiler takes much of the time. */
 const leastBytes = 1_000_000_000;
+/** Four nodes share three replicas. */
+const newShare = 3 / 4;
 
 export function judgeJoin(join: Join): TargetResult[] {
   return judge([target], () => (join.streamed.bytes < leastBytes ? undefined : timesStreaming(join)));
@@ -38,7 +40,9 @@ export function printJoinReport(report: JoinReport, print: (line: string) => voi
     ['afterwards the old nodes free their room', '', cleanupSeconds.toFixed(2)],
   ];
   for (const line of alignColumns(rows, 1)) print(line);
-  print('');
+  print(
+    `\nafter its start, the new node received ${formatNumber((newShare * values) / join.moveSeconds)} values a second\n`,
+  );
   if (targets.length === 0) print(`${formatNumber(timesStreaming(join))} × bare streaming; not judged below 1 GB`);
   else for (const line of describeTargets(targets, () => 'CPU time, less an empty join ÷ bare streaming')) print(line);
 }

@@ -12,6 +12,8 @@ import { type BedRequest, withTestBed } from './under-load.ts';
 interface JoinCost {
   /** From the start of the new node until no copy moves any more. */
   readonly seconds: number;
+  /** The same from the moment at which the new node listens. */
+  readonly moveSeconds: number;
   /** Processor time of the three old nodes in that time. */
   readonly giversSeconds: number;
   /** Processor time of the new node, with its start, and with the flushes and compactions that follow the join. */
@@ -51,6 +53,7 @@ async function joinOnce({ cluster, load }: TestBed, { say, signal }: BedRequest)
   using watched = new PlanWatch(cluster.node(1).address, signal);
   const [startedAt, before] = [performance.now(), processorSeconds(givers)];
   const receiver = await cluster.join();
+  const listensAt = performance.now();
   await watched.until(4);
   const [endedAt, after] = [performance.now(), processorSeconds(givers)];
   say('waiting for compactions');
@@ -63,7 +66,8 @@ async function joinOnce({ cluster, load }: TestBed, { say, signal }: BedRequest)
 
   const files = listFiles(join(cluster.data, receiver.name)).filter((path) => dataFile.test(path));
   const seconds = (endedAt - startedAt) / 1000;
-  return { cost: { seconds, giversSeconds: after - before, receiverSeconds, cleanupSeconds }, files };
+  const moveSeconds = (endedAt - listensAt) / 1000;
+  return { cost: { seconds, moveSeconds, giversSeconds: after - before, receiverSeconds, cleanupSeconds }, files };
 }
 
 async function streamSeveralTimes(files: readonly string[], to: string, signal: AbortSignal): Promise<Streamed> {
