@@ -57,3 +57,40 @@ it.each([
 it('a store that refuses everything is not offered each answered write', async () => {
   expect((await addAll('123456789', '123456789', true)).offered).toBe('19');
 });
+
+it('a store that refuses every write gets one probe, and the next one only after it has recovered', async () => {
+  const probe = vi.fn(async () => false);
+  const storeNewest = async ({ version }: Versioned, onWrite: () => void) => {
+    await Promise.resolve();
+    onWrite();
+    if (version !== 'h') throw new Error('refused');
+    return '';
+  };
+  const queue = new WriteQueue({ storeNewest, isWritable: probe }, () => undefined);
+  const add = (version: string) => queue.add({ version }, { isAnswered: () => false }).catch(() => '!');
+  const probes: number[] = [];
+  // Each burst arrives while the one before it is written, so the queue is never idle.
+  let last = add('0');
+  for (const burst of ['abc', 'def', 'h', 'ijk']) {
+    const ends = [...burst].map(add);
+    await last;
+    last = ends.at(-1)!;
+    void ends[0]!.then(() => probes.push(probe.mock.calls.length));
+  }
+  await new Promise((resolve) => setImmediate(resolve));
+  expect(probes).toEqual([1, 1, 1, 2]);
+});
+
+it('a merged write is not superseded by one that the store has taken but not confirmed', async () => {
+  let held = '';
+  const storeNewest = async ({ version }: Versioned, onWrite: () => void) => {
+    await Promise.resolve();
+    if (held >= version) return held;
+    onWrite();
+    held = version;
+    throw new Error('not synced');
+  };
+  const queue = new WriteQueue({ storeNewest, isWritable }, () => undefined);
+  const ends = [...'123'].map((version) => queue.add({ version }, { isAnswered: () => false }).catch(() => '!'));
+  expect(await Promise.all(ends)).toEqual(['!', '!', '!']);
+});

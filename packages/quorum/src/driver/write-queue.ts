@@ -38,6 +38,8 @@ export class WriteQueue<Item extends Versioned> {
   /** Sorted by version. */
   #next: Waiting<Item>[] = [];
   #isRunning = false;
+  /** True from a failed probe to the next successful write. More probes would double the time in which calls fail. */
+  #refusesAll = false;
 
   constructor(store: QueuedStore<Item>, onIdle: () => void) {
     this.#store = store;
@@ -71,6 +73,7 @@ export class WriteQueue<Item extends Versioned> {
   }
 
   async #storeNewest(merged: Waiting<Item>[]): Promise<void> {
+    let refused: { readonly version: string; readonly error: unknown } | undefined;
     for (let newest = merged.pop(); newest !== undefined; newest = merged.pop()) {
       const { record, writer } = newest;
       let wasOffered = false;
@@ -79,14 +82,18 @@ export class WriteQueue<Item extends Versioned> {
           wasOffered = true;
           writer.onWrite?.();
         });
+        // The store has taken that record and still failed. So its value was not the cause, and it may not be durable.
+        if (before === refused?.version) throw refused.error;
+        this.#refusesAll = false;
         for (const { resolve } of [...merged, newest]) resolve([before, record.version]);
         return;
       } catch (error) {
+        refused = { version: record.version, error };
         newest.reject(error);
         forgetAnswered(merged);
         // A store that fails before it sees the record would fail for the others too. For one write, a probe saves nothing.
-        if (wasOffered && (merged.length <= 1 || (await this.#store.isWritable()))) continue;
-        for (const { reject } of merged.splice(0)) reject(error);
+        if (wasOffered && merged.length > 1) this.#refusesAll ||= !(await this.#store.isWritable());
+        if (!wasOffered || this.#refusesAll) for (const { reject } of merged.splice(0)) reject(error);
       }
     }
   }
