@@ -47,7 +47,7 @@ it('restarts its killed nodes in turn, and ends a restart whose majority the tes
 });
 
 it('takes the ports that the test chooses, and refuses taken ones', async () => {
-  await using first = await startCluster({ nodes: 1 });
+  await using first = await startCluster({ nodes: 1, port: null as never });
   const { address } = first.node(1);
   const port = Number(address.split(':')[1]);
   const message = `${address} is taken by another program: stop it, or choose other ports`;

@@ -54,7 +54,8 @@ export interface TestCluster extends AsyncDisposable {
  * also stop if this process dies. If a node fails to start, the directory stays, because the error names the logs in it.
  */
 export async function startCluster(options?: TestClusterOptions): Promise<TestCluster> {
-  const { dataCentres, port = 0 } = options ?? {};
+  const { dataCentres } = options ?? {};
+  const port = options?.port ?? 0;
   const nodes = options?.nodes ?? (dataCentres === undefined ? 3 : undefined);
   if (typeof (options ?? {}) !== 'object' || typeof (nodes ?? 0) !== 'number' || typeof port !== 'number') {
     throw new LocalClusterError('INVALID_OPTION', 'startCluster takes options such as { nodes: 3, port: 7500 }');
