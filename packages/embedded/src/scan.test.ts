@@ -28,17 +28,22 @@ it.each([null, ''])('a scan with the cursor %j begins at the first key', async (
   expect(await keysOf({ cursor })).toHaveLength(10);
 });
 
-it('a scan ignores the cursor of changes in silence, and warns of any other that does not fit', async () => {
+it('a scan ignores the cursor of another call in silence, and warns of a corrupted one', async () => {
   const warn = vi.spyOn(process, 'emitWarning').mockReturnValue();
   await kv.keyspaces.create('followed', { changesKeptMs: 3_600_000 });
   const changes = kv.keyspace('followed').changes();
   const { value: change } = await changes.next();
   await changes.return();
-  expect(await keysOf({ cursor: change!.cursor, pageSize: 3 })).toHaveLength(10);
+  const { cursor: ofPrefix } = await items.scanPage({ prefix: 'item/', limit: 1 });
+  await kv.keyspace('followed').setMany(Object.entries({ a: 1, b: 2 }));
+  const { cursor: ofKeyspace } = await kv.keyspace('followed').scanPage({ limit: 1 });
+  for (const cursor of [change!.cursor, ofPrefix, ofKeyspace, 'page-2', '?', 7]) {
+    expect(await keysOf({ cursor, pageSize: 3 })).toHaveLength(10);
+  }
   expect(warn).not.toHaveBeenCalled();
 
-  const { cursor: ofPrefix } = await items.scanPage({ prefix: 'item/', limit: 1 });
-  for (const cursor of [ofPrefix, ofPrefix!.slice(0, -4), '?', 7]) {
+  const { cursor: own = '' } = await items.scanPage({ limit: 1 });
+  for (const cursor of [own.slice(0, -1), own.slice(0, -4), own.slice(0, 4), `${own}\n`]) {
     expect(await keysOf({ cursor, pageSize: 3 })).toHaveLength(10);
   }
   expect(warn.mock.calls).toEqual([[expect.any(String), { code: 'KV_CURSOR_IGNORED' }]]);

@@ -1,3 +1,4 @@
+import { inspect } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { z } from 'zod';
 import { type KvClient, openKv } from './index.ts';
@@ -35,9 +36,17 @@ describe.each(['strong', 'siblings'])('the result of an update in the keyspace %
     const result = await kv.keyspace(name).update('lazy', () => ['lazy']);
     const parses = () => parse.mock.calls.filter(([text]) => text === '["lazy"]').length;
     expect(parses()).toBe(0);
-    expect([result.value, { ...result }.value, parses()]).toEqual([['lazy'], ['lazy'], 1]);
-    expect(Object.assign(result, { value: 'own' }).value).toBe('own');
+    expect([result.value, result.value, parses()]).toEqual([['lazy'], ['lazy'], 1]);
     parse.mockRestore();
+  });
+
+  it.each([{}, { schema: z.bigint() }])('keeps its value out of logs, JSON and comparisons', async (options) => {
+    const result = await kv.keyspace(name, { bigint: true, ...options }).update('hidden', () => 2n ** 70n);
+    const { outcome, version, receipt, value } = result;
+    expect(value).toBe(2n ** 70n);
+    expect(result).toStrictEqual({ outcome, version, receipt });
+    expect(inspect(result) + JSON.stringify(result)).not.toContain('value');
+    expect(Object.assign(result, { value: 'own' })).toStrictEqual({ outcome, version, receipt, value: 'own' });
   });
 
   it('has no value after a deletion, or if get cannot read it', async () => {

@@ -83,7 +83,6 @@ export {
 } from './records/range-key.ts';
 export {
   type BriefPlaces,
-  resemblesChangesCursor,
   type SharedPosition,
   type TaggedPlace,
 } from './messages/changes-cursor.ts';
@@ -103,6 +102,6 @@ export {
 export { copyVersionOfMeta, metaWithVersion } from './records/record-meta.ts';
 export { WaitQueue, waitShare } from './connection/wait-queue.ts';
 export { mayMissPurgeAfterMs, NewestStates } from './watch/newest-states.ts';
-export { maxScanCursorBytes } from './messages/scan-cursor.ts';
+export { hasChecksum, maxScanCursorBytes } from './messages/scan-cursor.ts';
 export { placesFor, withoutWitnesses } from './messages/witnesses.ts';
 export { pageMemoryFrom } from './frames/page-memory.ts';

@@ -1,6 +1,8 @@
 // @module-tag thorough
 import { join } from 'node:path';
+import { Linter } from 'eslint';
 import ts from 'typescript';
+import tseslint from 'typescript-eslint';
 import { describe, expect, it } from 'vitest';
 import { root } from './repository.ts';
 
@@ -42,6 +44,16 @@ function marksOf(code: string): string[] {
   ];
 }
 
+/** True if typescript-eslint's `no-deprecated` marks the code. */
+function isLinted(code: string): boolean {
+  text = prelude + code;
+  const languageOptions = { parser: tseslint.parser, parserOptions: { programs: [editor.getProgram()] } };
+  const config = { files: ['*.mts'], languageOptions, plugins: { ts: tseslint.plugin } };
+  const messages = new Linter({ cwd: root }).verify(text, [config, { rules: { 'ts/no-deprecated': 'error' } }], path);
+  expect(messages.filter(({ ruleId }) => ruleId === null)).toEqual([]);
+  return messages.length > 0;
+}
+
 describe('the function of an update', () => {
   it.each([
     "users.update('a', (user) => { if (user) user.visits++; });",
@@ -50,6 +62,7 @@ describe('the function of an update', () => {
     "kv.keyspace('users', { schema }).update('a', (user) => { if (user) user.visits++; });",
   ])('is marked if it returns nothing: %s', (code) => {
     expect(marksOf(code)).toEqual(['deprecated']);
+    expect(isLinted(code)).toBe(true);
   });
 
   it('is not marked if it returns a value or undefined, and keeps the types of its literals and promises', () => {
@@ -71,8 +84,11 @@ describe('the function of an update', () => {
           return result;
         },
       };
+      const bound = users.update.bind(users);
+      bound('a', (user) => user);
       const dated: Keyspace<{ at: string }> = kv.keyspace<{ at: Date }>();`;
     expect(marksOf(code)).toEqual([]);
+    expect(isLinted(code)).toBe(false);
   });
 });
 

@@ -111,11 +111,3 @@ export function decodeChangesCursor(bytes: Uint8Array): ChangesCursor {
   const { listing, ...outer } = cursor;
   return cursor.keyspaceId !== 0 || listing === undefined ? cursor : { ...outer, ...decode(briefFields, listing) };
 }
-
-/**
- * Tells such a cursor from that of a scan without the decoder, which a page would have to load. It looks at the high bytes of the two
- * epochs, which are zero. A scan's cursor has a checksum and a key there.
- */
-export function resemblesChangesCursor(bytes: Uint8Array | undefined): boolean {
-  return [5, 6, 17, 18].every((at) => bytes?.[at] === 0);
-}

@@ -64,11 +64,14 @@ export function decodeScanCursor(bytes: Uint8Array): ScanCursor {
   return record.decode(withoutChecksum(bytes));
 }
 
+/** True if the bytes are as {@link withChecksum} returned them. */
+export function hasChecksum(bytes: Uint8Array): boolean {
+  const end = bytes.length - checksumBytes;
+  return end >= 0 && new ByteReader(bytes, end).u32() === crc32(bytes.subarray(0, end));
+}
+
 /** Returns a view of the bytes that {@link withChecksum} got. @throws WireError MALFORMED */
 export function withoutChecksum(bytes: Uint8Array): Uint8Array {
-  const end = Math.max(0, bytes.length - checksumBytes);
-  const body = bytes.subarray(0, end);
-  if (new ByteReader(bytes, end).u32() !== crc32(body))
-    throw malformed('needed a cursor as it was given, got a corrupted one');
-  return body;
+  if (!hasChecksum(bytes)) throw malformed('needed a cursor as it was given, got a corrupted one');
+  return bytes.subarray(0, -checksumBytes);
 }

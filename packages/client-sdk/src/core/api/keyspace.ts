@@ -1,5 +1,4 @@
 /** A keyspace as a map from keys to values of one type. */
-import { resemblesChangesCursor } from '@kv/wire/internal';
 import { type LockOptions, Locks } from '../locks/acquire.ts';
 import type { Lock } from '../locks/held-lock.ts';
 import {
@@ -19,13 +18,19 @@ import { fetchedPage } from '../operations/fetched-page.ts';
 import { increment, type IncrementOptions, unreadableSum } from '../operations/increment.ts';
 import type { KeyspaceCall, Run } from '../operations/keyspace-call.ts';
 import { type FetchedPage, ScanWalk } from '../operations/scan-walk.ts';
-import { type PageOptions, type ScanEntry, scanMessage, type ScanOptions, type ScanPage } from '../operations/scan.ts';
+import {
+  isCorruptedCursor,
+  type PageOptions,
+  type ScanEntry,
+  scanMessage,
+  type ScanOptions,
+  type ScanPage,
+} from '../operations/scan.ts';
 import { stoppable } from '../operations/stoppable.ts';
 import { touch, type TouchOptions } from '../operations/touch.ts';
 import type { CurrentValue, UpdateResult } from '../operations/update.ts';
 import type { SiblingsAnswer } from '../operations/verdict.ts';
 import type { WatchOptions } from '../operations/watch.ts';
-import { fromBase64url } from '../values/base64url.ts';
 import { asKvError, atCaller, KvError, type Outcome } from '../values/errors.ts';
 import { encodeKey, type Key, ownKey } from '../values/key.ts';
 import { KeyspaceValues, type MaybePromise, type StoredValue, type Updated } from '../values/keyspace-values.ts';
@@ -53,13 +58,20 @@ import type { KeyspaceOptions, UpdateOptions } from './keyspace-options.ts';
  */
 type Returned<Input> = NoInfer<Input | undefined | (Input & { readonly _?: never })>;
 
-const foreignCursor = 'scan begins at the first key, because its cursor is corrupted or belongs to another scan.';
+/**
+ * typescript-eslint marks every mention of a method that has a deprecated overload, also `bind` and mocks. But it reads only the last
+ * comment of an overload, while editors read all. An overload without a tag there inherits the tag below, and the method does not.
+ */
+interface MarkedUpdate {
+  /** @deprecated This function returns nothing, which deletes the key. Return the new value, or write `return undefined` to delete. */
+  update(...given: never): unknown;
+}
 
 const changedInPlace =
   'the function of update changed its argument and returned undefined, which deletes the key. To keep it, return the value.';
 
 /** @typeParam ListedKey the type of the keys that `scan`, `scanPage` and `changes` return: `string` if all keys are text */
-export class Keyspace<Value = unknown, Input = Value, ListedKey extends Key = Key> {
+export class Keyspace<Value = unknown, Input = Value, ListedKey extends Key = Key> implements MarkedUpdate {
   readonly name: string;
   readonly #cluster: ClusterView;
   readonly #calls: PreparedCalls;
@@ -161,13 +173,16 @@ export class Keyspace<Value = unknown, Input = Value, ListedKey extends Key = Ke
     change: (current: Value | undefined) => Returned<Input> | Promise<Returned<Input>>,
     options?: UpdateOptions,
   ): Promise<UpdateResult<Value>>;
+  // Keep these two comments apart, and the second without a tag: see `MarkedUpdate`.
   /** @deprecated This function returns nothing, which deletes the key. Return the new value, or write `return undefined` to delete. */
+  /** Deletes the key. */
   update(
     key: Key,
     change: (current: Value | undefined) => Input | void | Promise<Input | void>,
     options?: UpdateOptions,
   ): Promise<UpdateResult<Value>>;
   // `Parameters` and the mocks of test runners see only the last overload.
+  /** @throws KvError as the first overload */
   update(
     key: Key,
     change: (current: Value | undefined) => Input | undefined | Promise<Input | undefined>,
@@ -294,8 +309,7 @@ export class Keyspace<Value = unknown, Input = Value, ListedKey extends Key = Ke
         : page(pageLimit, given).catch((error: KvError) => {
             // Programs share one object of options with `changes` and other scans, so their cursors are not refused.
             if (error.code !== 'INVALID_CURSOR') throw error;
-            if (!resemblesChangesCursor(fromBase64url(String(given))))
-              this.#cluster.warn('KV_CURSOR_IGNORED', foreignCursor);
+            if (isCorruptedCursor(given)) this.#cluster.warn('KV_CURSOR_IGNORED', 'scan ignores a corrupted cursor');
             return page(pageLimit);
           });
     return new ScanWalk(fetch, { limit, pageSize });
@@ -455,18 +469,16 @@ export class Keyspace<Value = unknown, Input = Value, ListedKey extends Key = Ke
   }
 }
 
-function withValue<Value>(result: UpdateResult, { value, parse }: Updated<Value>): UpdateResult<Value> {
-  if (parse === undefined) return { ...result, value };
-  return {
-    ...result,
-    get value() {
-      if (parse) [value, parse] = [parse(), undefined];
-      return value;
-    },
-    set value(given) {
-      [value, parse] = [given, undefined];
-    },
-  };
+/**
+ * The property is not enumerable, because programs log the result, send it as JSON and compare it in tests. A value may be secret, or
+ * have a bigint. A program that assigns its own value gets an ordinary property.
+ */
+function withValue<Value>(result: Omit<UpdateResult, 'value'>, { value, parse }: Updated<Value>): UpdateResult<Value> {
+  return Object.defineProperty(result, 'value', {
+    get: () => (parse ? (value ??= parse()) : value),
+    set: (given: unknown) => Object.defineProperty(result, 'value', { value: given, writable: true, enumerable: true }),
+    configurable: true,
+  });
 }
 
 /** A closure created inside the method would keep the caller's value in memory beside the encoded one. */

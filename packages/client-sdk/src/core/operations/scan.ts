@@ -1,7 +1,7 @@
 /** The options of a scan, and the messages for its pages. */
 import { formatVersion, type Version } from '@kv/quorum';
 import { decodeRecordMeta, maxScanEntries, narrowBounds, type Scan, type ScannedEntry, type ScanOrder } from '@kv/wire';
-import { maxScanCursorBytes } from '@kv/wire/internal';
+import { hasChecksum, maxScanCursorBytes } from '@kv/wire/internal';
 import { fromBase64url } from '../values/base64url.ts';
 import { KvError } from '../values/errors.ts';
 import { decodeKey, encodeKey, encodePrefix, type Key } from '../values/key.ts';
@@ -37,7 +37,7 @@ export interface ScanOptions extends ScanBounds, ReadOptions {
   readonly pageSize?: number | undefined;
   /**
    * The cursor of a page with the same prefix, range and order. The scan continues after that page. It ignores any other cursor, with a
-   * warning unless that is from `changes`. Default: from the beginning.
+   * warning if that is corrupted. Default: from the beginning.
    */
   readonly cursor?: string | undefined;
 }
@@ -122,6 +122,11 @@ export function decodeCursor(text: string, maxBytes: number = Infinity): Uint8Ar
   const bytes = typeof text === 'string' ? fromBase64url(text) : undefined;
   if (bytes !== undefined && bytes.length > 0 && bytes.length <= maxBytes) return bytes;
   throw new KvError('INVALID_CURSOR', 'pass the cursor unchanged');
+}
+
+/** A cursor begins with the layout 1 and the high bytes of a keyspace id, which are zero. Other text may be the program's own cursor. */
+export function isCorruptedCursor(text: string): boolean {
+  return /^AQAA/.test(text) && !hasChecksum(fromBase64url(text) ?? new Uint8Array(0));
 }
 
 /** Returns the entry without its value, and its parsed version. */

@@ -22,7 +22,10 @@ export interface UpdateResult<Value = any> {
   readonly outcome: 'applied' | 'unchanged';
   /** The version that was written. If `unchanged`: the version that means "still has no value", or undefined with siblings. */
   readonly version: string | undefined;
-  /** The new value, as `get` would return it. Undefined if the key has none now, or if `get` could not read it. */
+  /**
+   * The new value, as `get` would return it. Undefined if the key has none now, or if `get` could not read it. It is not enumerable, so
+   * logs, JSON and spreads leave it out.
+   */
   readonly value?: Value | undefined;
   readonly receipt: Receipt;
 }

@@ -24,9 +24,9 @@ export interface StoredValue {
 /** The write of an update, and the value that a read of it would give. */
 export interface Updated<Value> {
   readonly encoded?: EncodedValue;
-  value?: Value | undefined;
+  readonly value?: Value | undefined;
   /** Makes the value if no schema has done so. Most callers do not want it, and parsing costs CPU time. */
-  parse?: (() => Value | undefined) | undefined;
+  readonly parse?: (() => Value | undefined) | undefined;
 }
 
 export class KeyspaceValues<Value> {
