@@ -53,7 +53,9 @@ it('a data centre that has just gone dark gets one request, and the backup goes 
 });
 
 /** Starts two nodes, of which the second drops every request. @param view what the first one knows of it after that */
-async function withDeafNode(view: (statusesSince: number) => { state?: string; generation?: number; ageMs?: number }) {
+async function withDeafNode(
+  view: (statusesSince: number) => { state?: string; generation?: number; spareBytes?: number },
+) {
   const counts = { dropped: 0, statusesSince: 0 };
   const deaf = await listen((request) => {
     counts.dropped += 1;
@@ -61,27 +63,28 @@ async function withDeafNode(view: (statusesSince: number) => { state?: string; g
   });
   const address: string = await listen(({ url }, response) => {
     if (counts.dropped > 0 && url?.endsWith('status')) counts.statusesSince += 1;
-    const { state = 'alive', generation = 1, ageMs = 60_000 } = counts.dropped > 0 ? view(counts.statusesSince) : {};
+    const { state = 'alive', generation = 1, spareBytes } = counts.dropped > 0 ? view(counts.statusesSince) : {};
     const members = [
       { id: 'a', name: 'a', address, state: 'alive' },
       { id: 'b', name: 'b', address: generation === 1 ? deaf : address, state, generation },
     ];
-    const status = { members, keyspaces: [], canLose: { reads: 0 }, clockOffsets: [{ member: 'b', ageMs }] };
+    if (url?.endsWith('room')) return void response.end(JSON.stringify({ members: [{ name: 'b', spareBytes }] }));
+    const status = { members, keyspaces: [], canLose: { reads: 0 } };
     response.end(JSON.stringify({ ...status, epoch: 1, nowMs: 0, held: true }));
   });
   return { counts, copied: copyAtOnce({ addresses: [address], variables: {} }, {}) };
 }
 
 it('a backup fails at its first try if it cannot reach a node that the cluster hears', async () => {
-  const { counts, copied } = await withDeafNode(() => ({ ageMs: 0 }));
+  const { counts, copied } = await withDeafNode(() => ({ spareBytes: 0 }));
   await expect(copied).rejects.toMatchObject({ code: 'UNREACHABLE' });
   expect(counts.dropped).toBe(1);
-  expect(counts.statusesSince).toBeLessThanOrEqual(2);
+  expect(counts.statusesSince).toBe(1);
 });
 
 it.for([
   { what: 'stopped', later: { state: 'down' }, absent: ['b'] },
-  { what: 'restarted', later: { generation: 2, ageMs: 0 }, absent: [] },
+  { what: 'restarted', later: { generation: 2, spareBytes: 0 }, absent: [] },
 ])('a backup goes on if a node has just $what, and still counts as alive', async ({ later, absent }) => {
   const { copied } = await withDeafNode((statusesSince) => (statusesSince < 3 ? {} : later));
   expect((await copied).absent).toEqual(absent);

@@ -3,6 +3,9 @@ import { randomUUID } from 'node:crypto';
 import { Agent } from 'node:http';
 import { Agent as TlsAgent } from 'node:https';
 import { setTimeout as pause } from 'node:timers/promises';
+import type { roomSchema } from '@kv/node/formats';
+import type { z } from 'zod';
+import { askAny } from '../../admin/ask.ts';
 import type { Endpoint } from '../../admin/endpoint.ts';
 import { CommandError } from '../../terminal/command-error.ts';
 import { askEach, discardCopies, findSilent } from './ask-members.ts';
@@ -108,22 +111,29 @@ async function reachMembers(endpoint: Endpoint, dataCentre: string | undefined, 
 }
 
 /**
- * Returns one of these members that the cluster has heard since that time, or undefined if all have stopped, restarted, or are joining
+ * Returns one of these members that answers the cluster now, or undefined if all have stopped, restarted, or are joining
  * or leaving. A node that has stopped counts as alive for some seconds, so its state alone proves nothing.
+ * @param sinceMs when the command asked them in vain
  */
 async function findHeard(endpoint: Endpoint, some: readonly Member[], sinceMs: number): Promise<Member | undefined> {
   for (; ; await pause(2 * firstPauseMs)) {
     const passedMs = performance.now() - sinceMs;
-    const { members, clockOffsets = [] } = await readStatus(endpoint);
+    const answering = await findAnswering(endpoint);
+    const { members } = await readStatus(endpoint);
     const steady = members.filter(({ state, change }) => state === 'alive' && !change);
     const left = some.filter(({ id, generation }) =>
       steady.some((now) => now.id === id && now.generation === generation),
     );
-    const heard = left.find(({ name }) =>
-      clockOffsets.some(({ member, ageMs }) => member === name && ageMs < passedMs),
-    );
+    const heard = left.find(({ name }) => answering?.includes(name) ?? true);
     if (heard !== undefined || left.length === 0 || passedMs >= firstOutageMs) return heard ?? left[0];
   }
+}
+
+/** Returns the names of the members that answer a node, which asks each for its room. Undefined if that node cannot tell. */
+async function findAnswering(endpoint: Endpoint): Promise<string[] | undefined> {
+  const room = await askAny(endpoint, 'GET', '/v1/cluster/room').catch(() => undefined);
+  const members = (room as z.output<typeof roomSchema> | undefined)?.members;
+  return members?.filter(({ spareBytes }) => spareBytes !== undefined).map(({ name }) => name);
 }
 
 /**
