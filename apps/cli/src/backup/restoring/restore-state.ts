@@ -46,6 +46,7 @@ export type RestoreSource = z.output<typeof sourceSchema>;
 export type SavedState = z.output<typeof stateSchema>;
 
 export const timeoutMs = 60_000;
+export const probeMs: number = timeoutMs / 2;
 /** A command that resumes a killed restore waits at most this long. */
 const lockTtlMs = 10_000;
 const maxExampleLength = 200;
@@ -73,6 +74,14 @@ export async function createIfMissing(client: KvClient, name: string, settings: 
   await client.keyspaces.create(name, settings, { timeoutMs }).catch((error: KvError) => {
     if (error.code !== 'KEYSPACE_EXISTS') throw error;
   });
+}
+
+/** Returns true if a quorum of the key's owners answers within {@link probeMs}. */
+export function ownersAnswer(keyspace: Pick<Keyspace, 'has'>, key: Uint8Array): Promise<boolean> {
+  return keyspace.has(key, { level: 'quorum', timeoutMs: probeMs }).then(
+    () => true,
+    () => false,
+  );
 }
 
 interface StateOptions extends Pick<KeyspaceCopies, 'replicas'> {
@@ -152,6 +161,11 @@ export class RestoreState {
       await this.release();
       throw error;
     }
+  }
+
+  /** Asks through the state's connections, in which no values wait. */
+  canReach(keyspace: string, key: Uint8Array): Promise<boolean> {
+    return ownersAnswer(this.#client.keyspace(keyspace), key);
   }
 
   /** Drops the state and the unfinished keyspace. */

@@ -6,6 +6,7 @@ import { PageWriter } from '@kv/client-sdk/internal';
 import { afterEach, beforeAll, beforeEach, expect, it, vi } from 'vitest';
 import { useFolder, useSource } from '../../testing/backup-setup.ts';
 import { backup, restore } from '../../testing/commands.ts';
+import { probeMs } from './restore-state.ts';
 
 const source = useSource({ nodes: 3 });
 const folder = useFolder();
@@ -62,6 +63,29 @@ it.each(['NOT_SUPPORTED', 'BUSY', 'TIMEOUT'] as const)('pages that fail with %s 
   expect(await restoreCopy()).toMatch(/300 values$/);
   expect(countPuts()).toBe(count);
   expect(await contentOf('copy')).toEqual(await contentOf('shop'));
+});
+
+it.for([
+  { what: 'not repeated if its owners are gone', probes: [false] },
+  { what: 'repeated as puts if its owners answer', probes: [true, true, true] },
+  { what: 'repeated only when its connection is free', probes: [true, true, false, true, true] },
+  { what: 'not repeated if its owners go while its connection is full', probes: [true, false, false] },
+])('a page that waits until its timeout is $what', async ({ probes }) => {
+  const answers = probes.at(-1);
+  const cause = new KvError('TIMEOUT', 'no answer');
+  const timeout = new KvError('WRITE_UNKNOWN', cause.message, { outcome: 'unknown', cause });
+  const timers = vi.spyOn(globalThis, 'setTimeout');
+  vi.spyOn(PageWriter.prototype, 'write').mockImplementationOnce(async () => {
+    // Half of the timeout passes.
+    timers.mock.calls.findLast(([, ms]) => ms === probeMs)?.[0]();
+    throw timeout;
+  });
+  const has = vi.spyOn(Keyspace.prototype, 'has');
+  for (const isAnswered of probes) has.mockImplementationOnce(async () => isAnswered || Promise.reject(cause));
+  const countPuts = spyOnPuts();
+  expect(await restoreCopy().catch(String)).toMatch(answers ? /300 values$/ : /is not restored: no answer/);
+  expect([has.mock.calls.length, countPuts() > 0]).toEqual([probes.length, answers]);
+  if (!answers) await restoreCopy();
 });
 
 it('a restore whose page fails resumes at its last step, and counts each value once', async () => {

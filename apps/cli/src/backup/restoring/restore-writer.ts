@@ -13,7 +13,7 @@ import { CommandError } from '../../terminal/command-error.ts';
 import type { BackedUpKeyspace } from '../targets/backup-document.ts';
 import { PageWindow, storedBytesOf } from './page-window.ts';
 import { inPages, rawBytesOf } from './pages.ts';
-import { type Checkpoint, type RestoreState, timeoutMs } from './restore-state.ts';
+import { type Checkpoint, ownersAnswer, probeMs, type RestoreState, timeoutMs } from './restore-state.ts';
 
 export interface KeyspaceSource {
   readonly keyspace: BackedUpKeyspace;
@@ -33,6 +33,8 @@ const concurrentBuckets = 4;
 const stepBytes = 32 * 2 ** 20;
 const minSteps = 16;
 const overloadPauseMs = 500;
+/** The link gets this many probes, or ten minutes, to carry the pages that have timed out. */
+const maxProbes = 20;
 /**
  * Single puts may succeed after these failures of a page: a node is older, cannot read the compression, or lacks the memory, or the link
  * has become too slow for the pages in flight. Only a put looks for a keyspace that the client does not know.
@@ -43,6 +45,11 @@ const refusalsOfPages: ReadonlySet<string> = new Set<KvError['code']>([
   'TIMEOUT',
   'UNKNOWN_KEYSPACE',
 ]);
+
+/** A page that was sent has an unknown outcome, whatever ended it. Its repetition is harmless, because it writes the same values. */
+function reasonOf({ code, cause }: KvError): string {
+  return code === 'WRITE_UNKNOWN' && cause !== undefined ? (cause as KvError).code : code;
+}
 
 /** Reads all values that a restore would write, and returns their number. */
 export async function countValues({ reader, stopped, onProgress }: KeyspaceSource): Promise<number> {
@@ -167,13 +174,35 @@ export class RestoreWriter {
 
   async #writePage(pages: PageWriter, entries: StoredEntry[]): Promise<void> {
     const records = entries.flatMap(({ key, values }) => values.map((value) => ({ key, ...value })));
+    // A timeout does not tell a slow link from owners that are gone, for which single puts would only wait as long again.
+    let isReachable: Promise<boolean> | undefined;
+    const { key } = entries[0] as StoredEntry;
+    const probe = (): void => void (isReachable = this.#state.canReach(this.#destination.name, key));
+    const timer = setTimeout(probe, timeoutMs - probeMs);
     try {
       await this.#window.during(entries, () => pages.write(records, timeoutMs));
       this.#position.written += records.length;
     } catch (error) {
-      if (!refusalsOfPages.has((error as KvError).code)) throw error;
+      if (!refusalsOfPages.has(reasonOf(error as KvError)) || (await isReachable) === false) throw error;
+      if (isReachable !== undefined && !(await this.#awaitLink(key))) throw error;
       this.#refused.push(entries);
+    } finally {
+      clearTimeout(timer);
     }
+  }
+
+  /**
+   * Pages that have timed out still fill their connections, and puts would time out behind them.
+   * @returns true when a request has passed, and false if the owners are gone or the link stays full
+   */
+  async #awaitLink(key: Uint8Array): Promise<boolean> {
+    for (let probes = 0; probes < maxProbes; probes += 1) {
+      this.#throwIfFailed();
+      const isReachable = this.#state.canReach(this.#destination.name, key);
+      if (await ownersAnswer(this.#destination, key)) return true;
+      if (!(await isReachable)) break;
+    }
+    return false;
   }
 
   async #write({ key, values }: StoredEntry, isRepeated: boolean): Promise<void> {
