@@ -4,6 +4,7 @@ import { readdirSync, readFileSync, rmSync, truncateSync, writeFileSync } from '
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { AccessControl } from '@kv/cluster-node';
+import { StorageEngine } from '@kv/lsm-storage';
 import { eventually, memberId } from '@kv/node/testing';
 import { afterEach, expect, it, vi } from 'vitest';
 import { findEndpoint } from '../../admin/endpoint.ts';
@@ -68,6 +69,15 @@ it('brings back what there was at a moment between two fetches, in every kind of
   const late = new Date(until.getTime() + 60_000).toISOString();
   await expect(restoreFrom('--at', late, ...all)).rejects.toThrow(`to ${until.toISOString()}`);
   await expect(restoreFrom('--at', 'noon', ...all)).rejects.toThrow('--at takes a time such as');
+});
+
+it('a restore stores a short log only once in TMPDIR', async () => {
+  const backup = await follow('followed');
+  await source.kv.keyspace('default').set('key', 'later');
+  await fetchNow(backup);
+  const flush = vi.spyOn(StorageEngine.prototype, 'flush');
+  expect(await restoreFrom('--keyspace', 'default', '--dry-run')).toContain(': 1 value');
+  expect(flush).not.toHaveBeenCalled();
 });
 
 it('brings back the keyspaces that there were at the moment', async () => {

@@ -84,7 +84,6 @@ export class OpenCopies {
         const intactMarks = damage instanceof IncompleteLog ? damage.intactMarks : 0;
         opened.#copies.splice(-1, 1, { member: member.name, store: undefined, damage, intactMarks });
       }
-      await opened.#later?.flush();
       remote.growCache();
       return opened;
     } catch (error) {
