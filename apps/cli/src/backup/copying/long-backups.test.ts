@@ -2,6 +2,7 @@
 // @module-tag thorough
 import { randomBytes } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
+import { dirname } from 'node:path/posix';
 import { StorageEngine } from '@kv/lsm-storage';
 import { eventually, memberId } from '@kv/node/testing';
 import { afterEach, expect, it, onTestFinished, vi } from 'vitest';
@@ -118,18 +119,14 @@ it('kv backup verify names the node, the file and the error of each object that 
   expect(said).toContain(`${missing} of node-3 is missing (NoSuchKey`);
 });
 
-it('the parts of large files are uploaded side by side, twelve at most', async () => {
+it('the parts of large files are uploaded side by side once the first has arrived', async () => {
   const bucket = await MemoryBucket.start();
   const target = await openTarget('s3://backups');
   onTestFinished(() => target.close());
   const content = randomBytes(3 * 16 * 2 ** 20);
-  let [begun, running, most] = [0, 0, 0];
+  let begun = 0;
   bucket.before = async (method) => {
-    if (method !== 'PUT') return undefined;
-    begun += 1;
-    most = Math.max(most, (running += 1));
-    await eventually(() => begun >= 12);
-    running -= 1;
+    if (method === 'PUT' && (begun += 1) > 1) await eventually(() => begun >= 3);
     return undefined;
   };
   const keep = async (name: string) => {
@@ -137,6 +134,22 @@ it('the parts of large files are uploaded side by side, twelve at most', async (
     writeFileSync(file, content);
     await target.keep(file, name);
   };
-  await Promise.all(['a', 'b', 'c', 'd', 'e'].map(keep));
-  expect([most, [...bucket.objects.values()].filter((each) => each.equals(content)).length]).toEqual([12, 5]);
+  await Promise.all(['a', 'b'].map(keep));
+  expect([...bucket.objects.values()].filter((each) => each.equals(content))).toHaveLength(2);
+});
+
+it('a backup that is stopped does not wait for its uploads', async () => {
+  await write(1);
+  const bucket = await MemoryBucket.start();
+  const target = await openTarget('s3://backups');
+  onTestFinished(() => target.close());
+  const stop = new AbortController();
+  const uploading = new Set<string>();
+  bucket.before = (method, key) => {
+    if (method !== 'PUT') return undefined;
+    if (uploading.add(dirname(key)).size === 3) stop.abort(new Error('stopped'));
+    return new Promise(() => undefined);
+  };
+  const copied = copyCluster(findEndpoint(undefined), target, { name: 'one', stopped: stop.signal });
+  await expect(copied).rejects.toThrow('stopped');
 });

@@ -29,6 +29,13 @@ const maxTemporaryBytes = 2 ** 30;
 /** Each member gets at least this much. A larger file than its share goes alone. */
 const minTemporaryBytes = 16 * 2 ** 20;
 
+/** Returns the temporary space for each member. The shares come from the space that the largest file of each member leaves. */
+export function temporaryShare(copied: readonly Pick<CopiedStorage, 'files'>[], freeBytes: number): number {
+  const largest = copied.map(({ files }) => files.reduce((most, { bytes }) => Math.max(most, bytes), 0));
+  const leftBytes = largest.reduce((left, bytes) => left - bytes, freeBytes);
+  return Math.max(minTemporaryBytes, Math.min(maxTemporaryBytes, leftBytes / 2) / copied.length);
+}
+
 interface Verification {
   readonly done: boolean;
   readonly damage: readonly string[];
@@ -53,6 +60,7 @@ export class Transfer {
   readonly #copies: Copies;
   readonly #encryption: Encryption | undefined;
   readonly #failed = new AbortController();
+  readonly #stopped: AbortSignal | undefined;
   readonly #over: AbortSignal;
   /** For a member's sending, and again for its verification: together they read at the rate of the backup. */
   readonly #halfRate: number | undefined;
@@ -79,6 +87,7 @@ export class Transfer {
     this.#checked = before === undefined ? new Map<string, ReadonlySet<string>>() : before.#checked;
     this.newFiles = before?.newFiles ?? 0;
     this.newBytes = before?.newBytes ?? 0;
+    this.#stopped = stopped;
     this.#endpoint = endpoint;
     this.#target = target;
     this.#copies = copies;
@@ -128,8 +137,7 @@ export class Transfer {
 
   /** Fetches every file that the target does not have intact. @param copied in the order of the members */
   storeAll(copied: readonly CopiedStorage[]): Promise<BackedUpMember[]> {
-    const spare = this.#target.isLocal ? Infinity : Math.min(maxTemporaryBytes, diskSpaceOf(tmpdir()).free / 2);
-    const share = Math.max(minTemporaryBytes, spare / copied.length);
+    const share = this.#target.isLocal ? Infinity : temporaryShare(copied, diskSpaceOf(tmpdir()).free);
     return this.#forEachMember((member, index) => {
       const stored = this.#store(member, copied[index] as CopiedStorage, new SharedBytes(share));
       this.#storing.push(stored);
@@ -216,7 +224,7 @@ export class Transfer {
     };
     const { path, sha256 } = await fetchFile(endpoint, asked, this.#target);
     const stored = stemOf(file, this.#encryption) + sha256;
-    const damage = await this.files.keep(path, `${folderOf(member)}/${stored}`, stopped);
+    const damage = await this.files.keep(path, `${folderOf(member)}/${stored}`, stopped, this.#stopped);
     if (damage !== undefined)
       throw new CommandError(`${this.#target.name} does not keep what it is given: ${damage}`, 'BACKUP_DAMAGED');
     this.newFiles += 1;

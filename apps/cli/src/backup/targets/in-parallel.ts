@@ -36,12 +36,13 @@ export async function inParallel<Item, Result>(
 
 /** Bounds the memory or disk space of concurrent work. Work begins in the order of the calls, and goes alone if it exceeds the limit. */
 export class SharedBytes {
-  readonly #limit: number;
+  /** A higher limit takes effect when work is added or ends. */
+  limit: number;
   readonly #waiting: { readonly bytes: number; readonly begin: () => void }[] = [];
   #used = 0;
 
   constructor(limit: number) {
-    this.#limit = limit;
+    this.limit = limit;
   }
 
   async during<Result>(bytes: number, work: () => Promise<Result>): Promise<Result> {
@@ -59,7 +60,7 @@ export class SharedBytes {
 
   #beginWaiting(): void {
     for (let [next] = this.#waiting; next !== undefined; [next] = this.#waiting) {
-      if (this.#used > 0 && this.#used + next.bytes > this.#limit) return;
+      if (this.#used > 0 && this.#used + next.bytes > this.limit) return;
       this.#used += next.bytes;
       this.#waiting.shift();
       next.begin();

@@ -8,6 +8,7 @@ import { createWriteStream } from 'node:fs';
 import { open, readFile, rm, stat } from 'node:fs/promises';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
+import { dirname } from 'node:path/posix';
 import { addAbortSignal, type Readable } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import { pipeline } from 'node:stream/promises';
@@ -20,6 +21,7 @@ import { inParallel, SharedBytes } from './in-parallel.ts';
 import type { Pace } from './pace.ts';
 import type { FileRange, Target } from './target.ts';
 import { isOutOfSpace, makeTemporaryFolder, type TemporaryFolder } from './temporary-folder.ts';
+import { UploadWindow } from './upload-window.ts';
 
 type Library = typeof S3;
 
@@ -65,6 +67,8 @@ export class S3Target implements Target {
   readonly #scratch: TemporaryFolder;
   readonly #pausesMs: readonly number[];
   readonly #uploadMemory = new SharedBytes(uploadMemoryBytes);
+  /** By folder, so each node has its own. */
+  readonly #windows = new Map<string, UploadWindow>();
   /** The last file that was downloaded. */
   #readable: string | undefined;
   /** The last two files at the top of the target. They stand in for `#readable` if the first download fails. */
@@ -131,13 +135,13 @@ export class S3Target implements Target {
     }
   }
 
-  async keep(file: string, name: string): Promise<void> {
+  async keep(file: string, name: string, stopped?: AbortSignal): Promise<void> {
     try {
       const { size } = await stat(file);
-      if (size > partBytes) return await this.#keepInParts(file, size, name);
-      await this.#uploadMemory.during(size, async () => {
+      if (size > partBytes) return await this.#keepInParts(file, size, name, stopped);
+      await this.#upload(name, size, stopped, async () => {
         const put = { ...this.#object(name), ...bodyOf(await readFile(file)) };
-        await this.#withRetries(() => this.#client.send(new this.#library.PutObjectCommand(put)));
+        return () => this.#client.send(new this.#library.PutObjectCommand(put), stopped && { abortSignal: stopped });
       });
     } finally {
       await rm(file, { force: true });
@@ -188,17 +192,36 @@ export class S3Target implements Target {
   }
 
   /** Repeats a request after failures that may pass. The client itself gives up within a second or two. */
-  async #withRetries<Result>(request: () => Promise<Result>, stopped?: AbortSignal): Promise<Result> {
-    for (const pauseMs of this.#pausesMs) {
-      try {
-        return await request();
-      } catch (error) {
-        stopped?.throwIfAborted();
-        if (isOutOfSpace(error) || isFinal(error as Partial<S3.S3ServiceException>)) throw error;
-      }
-      await pause(pauseMs, undefined, { signal: stopped }).catch(() => stopped?.throwIfAborted());
-    }
-    return request();
+  #withRetries<Result>(request: () => Promise<Result>, stopped?: AbortSignal): Promise<Result> {
+    return request().catch((error: unknown) => this.#retry(error, request, stopped));
+  }
+
+  async #retry<Result>(
+    error: unknown,
+    request: () => Promise<Result>,
+    stopped: AbortSignal | undefined,
+    [pauseMs, ...laterMs]: readonly number[] = this.#pausesMs,
+  ): Promise<Result> {
+    stopped?.throwIfAborted();
+    if (pauseMs === undefined || isOutOfSpace(error) || isFinal(error as Partial<S3.S3ServiceException>)) throw error;
+    await pause(pauseMs, undefined, { signal: stopped }).catch(() => stopped?.throwIfAborted());
+    return request().catch((next: unknown) => this.#retry(next, request, stopped, laterMs));
+  }
+
+  /** @param prepare reads the body, and returns the request that sends it */
+  #upload<Result>(
+    name: string,
+    bytes: number,
+    stopped: AbortSignal | undefined,
+    prepare: () => Promise<() => Promise<Result>>,
+  ): Promise<Result> {
+    const window = this.#windows.get(dirname(name)) ?? new UploadWindow(partBytes, uploadMemoryBytes);
+    this.#windows.set(dirname(name), window);
+    return window.run(bytes, this.#uploadMemory, async () => {
+      stopped?.throwIfAborted();
+      const send = await prepare();
+      return { send, retry: (error) => this.#retry(error, send, stopped) };
+    });
   }
 
   /** Begins again if the body is cut off. @throws StorageError NOT_FOUND, or IO_ERROR if the bucket refuses only this file */
@@ -245,7 +268,7 @@ export class S3Target implements Target {
   }
 
   /** Uploads a large file in parts. The object exists only after the last request. */
-  async #keepInParts(path: string, size: number, name: string): Promise<void> {
+  async #keepInParts(path: string, size: number, name: string, stopped: AbortSignal | undefined): Promise<void> {
     const object = this.#object(name);
     const {
       CreateMultipartUploadCommand,
@@ -259,15 +282,15 @@ export class S3Target implements Target {
     const most = Math.max(partBytes, Math.ceil(size / maxParts));
     try {
       const numbers = Array.from({ length: Math.ceil(size / most) }, (_, index) => index + 1);
-      const Parts = await inParallel(numbers, (PartNumber) => {
+      const Parts = await inParallel(numbers, async (PartNumber) => {
         const position = (PartNumber - 1) * most;
         const length = Math.min(most, size - position);
-        return this.#uploadMemory.during(length, async () => {
+        const { ETag } = await this.#upload(name, length, stopped, async () => {
           const { buffer: memory, bytesRead } = await file.read(Buffer.alloc(length), { position });
           const part = { ...upload, PartNumber, ...bodyOf(memory.subarray(0, bytesRead)) };
-          const { ETag } = await this.#withRetries(() => this.#client.send(new UploadPartCommand(part)));
-          return { PartNumber, ETag };
+          return () => this.#client.send(new UploadPartCommand(part), stopped && { abortSignal: stopped });
         });
+        return { PartNumber, ETag };
       });
       const complete = { ...upload, MultipartUpload: { Parts } };
       await this.#withRetries(() => this.#client.send(new CompleteMultipartUploadCommand(complete)));

@@ -66,9 +66,13 @@ export class StoredFiles {
     return damages.find((damage) => damage !== undefined);
   }
 
-  /** Stores a local file, and reads it back. Returns a sentence if the target does not have it intact. */
-  async keep(file: string, path: string, stopped?: AbortSignal): Promise<string | undefined> {
-    await this.#target.keep(file, path);
+  /**
+   * Stores a local file, and reads it back. Returns a sentence if the target does not have it intact.
+   * @param stopped ends the reading
+   * @param cancelled ends the upload, whose file a later try could use
+   */
+  async keep(file: string, path: string, stopped?: AbortSignal, cancelled?: AbortSignal): Promise<string | undefined> {
+    await this.#target.keep(file, path, cancelled);
     this.#damage.delete(path);
     return this.damageOfFile(path, stopped);
   }

@@ -23,7 +23,7 @@ export interface Target {
   /** Names of the files in this folder of the target; the target itself is the folder ''. */
   list(folder: string): Promise<readonly string[]>;
   /** Keeps the file under this name, as a whole or not at all. It is gone from its path afterwards, also after a failure. */
-  keep(file: string, name: string): Promise<void>;
+  keep(file: string, name: string, stopped?: AbortSignal): Promise<void>;
   /** Returns a file as text. @throws StorageError NOT_FOUND, or IO_ERROR if only this file cannot be read */
   read(name: string): Promise<string>;
   /**

@@ -1,0 +1,19 @@
+import { expect, it } from 'vitest';
+import { temporaryShare } from './transfer.ts';
+
+const mebibyte = 2 ** 20;
+
+/** @param sizes of the files of each member, in MiB, like the other sizes */
+function shareOf(sizes: number[][], free: number): number {
+  const filesOf = (some: number[]) => some.map((size) => ({ name: 'file', bytes: size * mebibyte, tag: '' }));
+  const copied = sizes.map((some) => ({ files: filesOf(some) }));
+  return temporaryShare(copied, free * mebibyte) / mebibyte;
+}
+
+it('the members share 1 GiB of a large temporary directory', () => {
+  expect(shareOf([[64], [64]], 100_000)).toBe(512);
+});
+
+it("the small files of one member leave room for another's large file", () => {
+  expect(shareOf([[8, 170], Array<number>(20).fill(8)], 200)).toBe(16);
+});
