@@ -105,7 +105,7 @@ function doubtAbout({ after, at, members }: Departure, document: BackupDocument,
 function timesIn(spans: readonly BackupSpan[]): string {
   const followed = spans.filter(({ created, latest }) => latest > created);
   const times = followed.map(({ created, latest }) => `${created.toISOString()} to ${latest.toISOString()}`);
-  return times.join(', ') || 'no time: kv backup --follow makes such backups';
+  return times.join(', ') || 'no log of writes: kv backup --follow makes one';
 }
 
 function askForName(target: Target, newest: readonly BackupSpan[]): string {
