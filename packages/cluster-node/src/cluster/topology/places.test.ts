@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { numberOfRange } from '../../base/range.ts';
 import { firstTopology } from './first-topology.ts';
 import { emptyElastic } from './next-ring.ts';
-import { idOfVacant, isVacant, otherRingMembers } from './places.ts';
+import { copiesWanted, idOfVacant, isVacant, otherRingMembers } from './places.ts';
 import { RingTopology } from './ring-topology.ts';
 
 const idOf = (n: number): string => `00000000-0000-4000-8000-00000000000${n}`;
@@ -78,4 +78,15 @@ describe('places', () => {
     const [, gone = ''] = new RingTopology(moving([0, vacant, 2])).owners(keyspace, 5);
     expect([gone, isVacant(gone), isVacant(idOf(1))]).toEqual([idOfVacant(1), true, false]);
   });
+});
+
+it('wants the sum of the counts by data centre, without marks and settings', () => {
+  const spread = [
+    { keyspaceId: 1, dataCentre: 'berlin', copies: 0 },
+    { keyspaceId: 1, dataCentre: 'berlin', copies: 1 },
+    { keyspaceId: 1, dataCentre: 'paris', copies: 1 },
+    { keyspaceId: 0, dataCentre: 'autoscaler:bounds=5..6', copies: 0 },
+  ];
+  const state = { ...first, elastic: { ...emptyElastic, spread } };
+  expect([copiesWanted(state, keyspace), copiesWanted(state, other)]).toEqual([2, 3]);
 });

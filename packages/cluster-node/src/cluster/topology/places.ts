@@ -6,6 +6,7 @@
 import { majority } from '@kv/quorum';
 import { type MovingRange, type TopologyKeyspace, type TopologyState, vacant } from '@kv/wire';
 import { numberOfRange } from '../../base/range.ts';
+import { copiesInCentres } from './spread.ts';
 import type { PlacedRange, PlacedTopology, Topology } from './topology.ts';
 
 /** The members of one process get the same objects from a delta, and so share what follows from them. */
@@ -94,10 +95,10 @@ export function countSharing(state: TopologyState): number {
  * Returns the keyspace's target number of copies. While copies are being dropped, its `replicas` is still the old
  * number.
  */
-export function copiesWanted({ elastic }: TopologyState, { id, replicas }: TopologyKeyspace): number {
-  const { resizing, spread = [] } = elastic ?? {};
+export function copiesWanted(state: TopologyState, { id, replicas }: TopologyKeyspace): number {
+  const resizing = state.elastic?.resizing;
   // `resizing` names one keyspace, but all of them lose copies when a data centre is removed.
-  const inCentres = spread.reduce((sum, { keyspaceId, copies }) => (keyspaceId === id ? sum + copies : sum), 0);
+  const inCentres = copiesInCentres(state, { id });
   if (inCentres > 0) return inCentres;
   return resizing?.keyspaceId === id ? resizing.replicas : replicas;
 }

@@ -46,6 +46,11 @@ export function placedCentresOf(state: WithElastic, { id }: WithId): CopiesByCen
   return own.length === 0 ? undefined : Object.fromEntries(own.map(({ dataCentre, copies }) => [dataCentre, copies]));
 }
 
+/** Returns the sum of a keyspace's counts, or 0 if it has only a total. */
+export function copiesInCentres(state: WithElastic, { id }: WithId): number {
+  return entriesOf(state).reduce((sum, { keyspaceId, copies }) => (keyspaceId === id ? sum + copies : sum), 0);
+}
+
 /** Returns the counts that users have chosen. Only these go to clients, which know neither marks nor settings. */
 export function countsOfUsers(state: WithElastic): DataCentreCopies[] {
   return entriesOf(state).filter((entry) => !isSetting(entry) && !isAutomatic(state, { id: entry.keyspaceId }));
