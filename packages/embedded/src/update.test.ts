@@ -40,8 +40,11 @@ describe.each(['strong', 'siblings'])('the result of an update in the keyspace %
     parse.mockRestore();
   });
 
-  it.each([{}, { schema: z.bigint() }])('keeps its value out of logs, JSON and comparisons', async (options) => {
-    const result = await kv.keyspace(name, { bigint: true, ...options }).update('hidden', () => 2n ** 70n);
+  it.each([
+    () => kv.keyspace<bigint>(name, { bigint: true }),
+    () => kv.keyspace(name, { bigint: true, schema: z.bigint() }),
+  ])('keeps its value out of logs, JSON and comparisons', async (open) => {
+    const result = await open().update('hidden', () => 2n ** 70n);
     const { outcome, version, receipt, value } = result;
     expect(value).toBe(2n ** 70n);
     expect(result).toStrictEqual({ outcome, version, receipt });

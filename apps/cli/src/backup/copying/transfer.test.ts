@@ -5,7 +5,8 @@ const mebibyte = 2 ** 20;
 
 /** @param sizes of the files of each member, in MiB, like the other sizes */
 function shareOf(sizes: number[][], free: number): number {
-  const filesOf = (some: number[]) => some.map((size) => ({ name: 'file', bytes: size * mebibyte, tag: '' }));
+  const filesOf = (some: number[]) =>
+    some.map((size) => ({ name: 'file', bytes: size * mebibyte, modifiedMs: 0, tag: '' }));
   const copied = sizes.map((some) => ({ files: filesOf(some) }));
   return temporaryShare(copied, free * mebibyte) / mebibyte;
 }
