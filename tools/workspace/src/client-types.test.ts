@@ -1,8 +1,6 @@
 // @module-tag thorough
 import { join } from 'node:path';
-import { Linter } from 'eslint';
 import ts from 'typescript';
-import tseslint from 'typescript-eslint';
 import { describe, expect, it } from 'vitest';
 import { root } from './repository.ts';
 
@@ -44,30 +42,20 @@ function marksOf(code: string): string[] {
   ];
 }
 
-/** True if typescript-eslint's `no-deprecated` marks the code. */
-function isLinted(code: string): boolean {
-  text = prelude + code;
-  const languageOptions = { parser: tseslint.parser, parserOptions: { programs: [editor.getProgram()] } };
-  const config = { files: ['*.mts'], languageOptions, plugins: { ts: tseslint.plugin } };
-  const messages = new Linter({ cwd: root }).verify(text, [config, { rules: { 'ts/no-deprecated': 'error' } }], path);
-  expect(messages.filter(({ ruleId }) => ruleId === null)).toEqual([]);
-  return messages.length > 0;
-}
-
-describe('the function of an update', () => {
-  it.each([
-    "users.update('a', (user) => { if (user) user.visits++; });",
-    "users.update('a', async (user) => { if (!user) return; user.visits++; });",
-    "kv.keyspace<number>().update('a', (count = 0) => { count++; });",
-    "kv.keyspace('users', { schema }).update('a', (user) => { if (user) user.visits++; });",
-  ])('is marked if it returns nothing: %s', (code) => {
-    expect(marksOf(code)).toEqual(['deprecated']);
-    expect(isLinted(code)).toBe(true);
+describe('update', () => {
+  // The compiler cannot call an overloaded method on a union.
+  it('can be called on a union of keyspaces', () => {
+    const code = `
+      declare const either: Keyspace<User> | Keyspace<{ visits: number; name: string }>;
+      either.update('a', () => undefined);
+      for (const each of [kv.keyspace<number>(), kv.keyspace<string>()]) each.update('a', () => undefined);`;
+    expect(marksOf(code)).toEqual([]);
   });
 
-  it('is not marked if it returns a value or undefined, and keeps the types of its literals and promises', () => {
+  it('keeps the types of literals and promises, and can be wrapped and mocked', () => {
     const code = `
       users.update('a', () => undefined);
+      kv.keyspace('users', { schema }).update('a', () => {});
       users.update('a', async (user) => { await user; return undefined; });
       users.update('a', (user) => { if (user && --user.visits > 0) return user; });
       users.update('a', async () => ({ visits: 1, role: 'admin' }));
@@ -88,7 +76,6 @@ describe('the function of an update', () => {
       bound('a', (user) => user);
       const dated: Keyspace<{ at: string }> = kv.keyspace<{ at: Date }>();`;
     expect(marksOf(code)).toEqual([]);
-    expect(isLinted(code)).toBe(false);
   });
 });
 

@@ -51,27 +51,11 @@ import { getAtomically, type GetManyOptions } from './atomic-read.ts';
 import { type ClusterView, PreparedCalls, viewForLocks } from './calls.ts';
 import type { KeyspaceOptions, UpdateOptions } from './keyspace-options.ts';
 
-/**
- * The result type of the function of `update`. `NoInfer` hides `undefined` from the compiler's rule for functions without a
- * `return`, so that they get the type `void` and select the deprecated overload. It works only if the union has an object type, so the last
- * member adds one for numbers and text.
- */
-type Returned<Input> = NoInfer<Input | undefined | (Input & { readonly _?: never })>;
-
-/**
- * typescript-eslint marks every mention of a method that has a deprecated overload, also `bind` and mocks. But it reads only the last
- * comment of an overload, while editors read all. An overload without a tag there inherits the tag below, and the method does not.
- */
-interface MarkedUpdate {
-  /** @deprecated This function returns nothing, which deletes the key. Return the new value, or write `return undefined` to delete. */
-  update(...given: never): unknown;
-}
-
 const changedInPlace =
   'the function of update changed its argument and returned undefined, which deletes the key. To keep it, return the value.';
 
 /** @typeParam ListedKey the type of the keys that `scan`, `scanPage` and `changes` return: `string` if all keys are text */
-export class Keyspace<Value = unknown, Input = Value, ListedKey extends Key = Key> implements MarkedUpdate {
+export class Keyspace<Value = unknown, Input = Value, ListedKey extends Key = Key> {
   readonly name: string;
   readonly #cluster: ClusterView;
   readonly #calls: PreparedCalls;
@@ -168,29 +152,9 @@ export class Keyspace<Value = unknown, Input = Value, ListedKey extends Key = Ke
    * @throws KvError `NOT_SUPPORTED` in any other keyspace, `TIMEOUT` if other writers won until the deadline,
    *   `SIBLINGS` and `RESOLVE` as `get`, `WRITE_UNKNOWN` if the last write may have been made, `SCHEMA` if a change reads back altered
    */
-  update(
-    key: Key,
-    change: (current: Value | undefined) => Returned<Input> | Promise<Returned<Input>>,
-    options?: UpdateOptions,
-  ): Promise<UpdateResult<Value>>;
-  // Keep these two comments apart, and the second without a tag: see `MarkedUpdate`.
-  /** @deprecated This function returns nothing, which deletes the key. Return the new value, or write `return undefined` to delete. */
-  /** Deletes the key. */
-  update(
-    key: Key,
-    change: (current: Value | undefined) => Input | void | Promise<Input | void>,
-    options?: UpdateOptions,
-  ): Promise<UpdateResult<Value>>;
-  // `Parameters` and the mocks of test runners see only the last overload.
-  /** @throws KvError as the first overload */
-  update(
-    key: Key,
-    change: (current: Value | undefined) => Input | undefined | Promise<Input | undefined>,
-    options?: UpdateOptions,
-  ): Promise<UpdateResult<Value>>;
   async update(
     key: Key,
-    change: (current: Value | undefined) => unknown,
+    change: (current: Value | undefined) => Input | undefined | Promise<Input | undefined>,
     options: UpdateOptions = {},
   ): Promise<UpdateResult<Value>> {
     let thrown: unknown;
