@@ -65,7 +65,14 @@ it('a backup fails if the target does not keep its files, and only a good one ha
 
 it.each([
   ['cut to no bytes', (file: string) => truncateSync(file)],
-  ['changed', (file: string) => writeFileSync(file, readFileSync(file).fill(1, 40, 41))],
+  [
+    'changed',
+    (file: string) =>
+      writeFileSync(
+        file,
+        readFileSync(file).map((byte, at) => (at === 40 ? ~byte : byte)),
+      ),
+  ],
 ])('a file that was %s is copied again', async (_, damage) => {
   await writeLargeValue();
   await backUp('monday');
