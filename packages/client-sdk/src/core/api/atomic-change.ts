@@ -88,7 +88,7 @@ export class AtomicChange<Input = unknown> {
    *   made, `INVALID_KEYS`, `SCHEMA` also for a sum, `NOT_SUPPORTED` in an eventual keyspace, and as `set`
    */
   async commit(options: AtomicOptions = {}): Promise<AtomicResult> {
-    return await this.#calls.writeKeys<AtomicResult>('atomic', options, () => {
+    return await this.#calls.writeKeys<AtomicResult>('atomic', { options }, () => {
       const drafts = byKey(this.#operations.map((operation) => operation()));
       checkKeyCount(drafts.length);
       const toRun = (parts: NamedPart[]) => (call: KeyspaceCall) => changeWithSums(call, parts, this.#values);

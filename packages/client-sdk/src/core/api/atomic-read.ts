@@ -24,7 +24,7 @@ export async function getAtomically<Value>(
   checkArray(given);
   const keys = Array.from(given, ownKey);
   if (keys.length === 0) return [];
-  const answers = await calls.read<ReadAnswer[]>('getAtomic', options, () => {
+  const answers = await calls.read<ReadAnswer[]>('getAtomic', { options }, () => {
     checkKeyCount(keys.length);
     const bytes = keys.map(encodeKey);
     return (call) => call.readAtomically(bytes);

@@ -28,7 +28,7 @@ export interface ClusterView {
   /** @param isForLock true for a call that takes, renews or releases a lock */
   beginCall(keyspace: string, options: CallOptions, traceparent: string | undefined, isForLock?: boolean): KeyspaceCall;
   /** If the send queue is too long for a new call, this resolves when the call must fail. */
-  refusalFor(kind: 'read' | 'write', options: CallOptions): Promise<void> | undefined;
+  refusalFor(kind: 'read' | 'write', options: CallOptions, keyspace: string, key?: Key): Promise<void> | undefined;
   /** Queues a write behind the earlier writes to its keys. Without a ticket, it is sent at once. */
   ticketFor(keyspace: string, keys: readonly Uint8Array[]): Ticket | undefined;
   watchesIn(keyspace: string): KeyWatches;
@@ -56,9 +56,14 @@ interface Taken<Result> {
   readonly ticket?: Ticket | undefined;
 }
 
-export interface KeyWrite {
-  readonly key: Key;
+interface Asked {
+  /** Undefined unless the call has exactly one key. */
+  readonly key?: Key;
   readonly options: CallOptions;
+}
+
+export interface KeyWrite extends Asked {
+  readonly key: Key;
 }
 
 /** An option for `@kv/collections`, which orders its calls itself: the write does not wait for earlier ones. */
@@ -87,8 +92,8 @@ export class PreparedCalls {
   }
 
   /** @throws KvError INVALID_OPTION, CLOSED, and as `take` */
-  read<Result>(operation: Operation, options: CallOptions, take: () => Run<Result>): () => Promise<Result> {
-    return this.#prepare(operation, options, () => ({ run: take() }));
+  read<Result>(operation: Operation, { key, options }: Asked, take: () => Run<Result>): () => Promise<Result> {
+    return this.#prepare(operation, options, key, () => ({ run: take() }));
   }
 
   /**
@@ -97,11 +102,11 @@ export class PreparedCalls {
    */
   write<Result>(
     operation: Operation,
-    { key, options }: KeyWrite,
+    asked: KeyWrite,
     take: (key: Uint8Array) => MaybePromise<Run<Result>>,
   ): () => Promise<Result> {
-    return this.writeKeys(operation, options, () => {
-      const bytes = encodeKey(key);
+    return this.writeKeys(operation, asked, () => {
+      const bytes = encodeKey(asked.key);
       return { keys: [bytes], write: take(bytes) };
     });
   }
@@ -109,10 +114,10 @@ export class PreparedCalls {
   /** As {@link write}, for several keys. */
   writeKeys<Result>(
     operation: Operation,
-    options: CallOptions,
+    { key, options }: Asked,
     take: () => { readonly keys: readonly Uint8Array[]; readonly write: MaybePromise<Run<Result>> },
   ): () => Promise<Result> {
-    return this.#prepare(operation, options, () => {
+    return this.#prepare(operation, options, key, () => {
       const { keys, write } = take();
       const ticket = unordered in options ? undefined : this.#cluster.ticketFor(this.#keyspace, keys);
       if (!(write instanceof Promise)) return { run: write, ticket };
@@ -122,11 +127,16 @@ export class PreparedCalls {
     });
   }
 
-  #prepare<Result>(operation: Operation, options: CallOptions, take: () => Taken<Result>): () => Promise<Result> {
+  #prepare<Result>(
+    operation: Operation,
+    options: CallOptions,
+    key: Key | undefined,
+    take: () => Taken<Result>,
+  ): () => Promise<Result> {
     const cluster = this.#cluster;
     try {
       checkOptions(options, optionsOf[operation]);
-      const refusal = cluster.refusalFor(kindOf(operation), options);
+      const refusal = cluster.refusalFor(kindOf(operation), options, this.#keyspace, key);
       if (refusal !== undefined) return this.#refused(operation, refusal);
       const call = cluster.calls.prepare(() => new PreparedCall(cluster, this.#keyspace, operation, options, take()));
       return () => call.run();

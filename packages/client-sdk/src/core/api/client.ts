@@ -1,5 +1,6 @@
 /** The client that `connect` and `createClient` return. It opens keyspaces. */
 import { Home } from '../routing/home.ts';
+import { NodeShares } from '../routing/node-shares.ts';
 import { atSeeds } from '../routing/placement.ts';
 import { quickReplicas } from '../routing/quick-replicas.ts';
 import { onRing } from '../routing/ring-placement.ts';
@@ -150,6 +151,6 @@ export function clusterAt(ports: ClientPorts, given: ConnectTarget, replaced?: R
     for (const method of methods) checkFunction(`ports.${port}.${method}`, implementation[method]);
   }
   const target = parseTarget(given);
-  const placing = target.nodes.some(isWebSocketUrl) ? { place: atSeeds } : { place: onRing, Home };
+  const placing = target.nodes.some(isWebSocketUrl) ? { place: atSeeds } : { place: onRing, Home, Shares: NodeShares };
   return new Cluster(ports, target, { ...placing, quick: quickReplicas, ...replaced });
 }

@@ -26,6 +26,7 @@ import type { QuickReplicas } from '../routing/hedge.ts';
 import type { Home } from '../routing/home.ts';
 import { KeyspaceSeeker } from '../routing/keyspace-seeker.ts';
 import { LazyContact } from '../routing/lazy-contact.ts';
+import type { NodeShares } from '../routing/node-shares.ts';
 import type { Place } from '../routing/placement.ts';
 import { type RequestDriverDependencies, runRequest } from '../routing/request-driver.ts';
 import { RequestOutcome } from '../routing/request-outcome.ts';
@@ -47,6 +48,7 @@ import { type NodeClock, OtherCluster } from '../transport/session.ts';
 import { defaultTimeoutMs, isPrivate, type Target } from '../transport/target.ts';
 import { conditionIn } from '../values/conditions.ts';
 import { atCaller, closedError, KvError } from '../values/errors.ts';
+import type { Key } from '../values/key.ts';
 import { checkOptions } from '../values/option-names.ts';
 import type { CallOptions, Conditions } from '../values/options.ts';
 import { CallTracker, type ClusterView, type TrackedCall } from './calls.ts';
@@ -58,6 +60,7 @@ interface BuildParts extends ReplacedParts {
   readonly place: Place;
   readonly quick?: QuickReplicas;
   readonly Home?: typeof Home;
+  readonly Shares?: typeof NodeShares;
 }
 
 /** The simulator replaces these classes to plant bugs. */
@@ -156,7 +159,7 @@ export class Cluster implements ClusterView {
     const isStrong = (name: string): boolean => this.topology.keyspace(name).mode === 'strong';
     const boundLatency = (ms: number): (() => void) => this.#queue.boundLatency(ms);
     this.locking = { ports, timeoutMs, closed: this.#closed.signal, isStrong, boundLatency };
-    this.#queue = new Queue(queuePorts);
+    this.#queue = new Queue(queuePorts, parts.Shares && new parts.Shares(() => this.topology));
     this.#lockQueue = new SendQueue(queuePorts);
     const ordering: KeyQueuesDependencies = {
       ports: queuePorts,
@@ -246,8 +249,8 @@ export class Cluster implements ClusterView {
     return new KeyspaceCall(dependencies, keyspace, this.#callClock.begin(options, traceparent));
   }
 
-  refusalFor(kind: 'read' | 'write', options: CallOptions): Promise<void> | undefined {
-    return this.#queue.refusalFor(kind, options);
+  refusalFor(kind: 'read' | 'write', options: CallOptions, keyspace: string, key?: Key): Promise<void> | undefined {
+    return this.#queue.refusalFor(kind, options, keyspace, key);
   }
 
   ticketFor(keyspace: string, keys: readonly Uint8Array[]): Ticket | undefined {

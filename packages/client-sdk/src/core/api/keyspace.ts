@@ -86,7 +86,7 @@ export class Keyspace<Value = unknown, Input = Value, ListedKey extends Key = Ke
    * @throws KvError `NOT_SUPPORTED` in any other keyspace
    */
   async getSiblings(key: Key, options: ReadOptions = {}): Promise<SiblingsEntry<Value>> {
-    return await this.#calls.read('getSiblings', options, () => {
+    return await this.#calls.read('getSiblings', { key, options }, () => {
       const bytes = encodeKey(key);
       return async (call) => {
         if (call.conflict !== 'siblings') {
@@ -100,7 +100,7 @@ export class Keyspace<Value = unknown, Input = Value, ListedKey extends Key = Ke
 
   /** Returns true if the key has a value. It fetches the value only in a keyspace with siblings. */
   async has(key: Key, options: ReadOptions = {}): Promise<boolean> {
-    return await this.#calls.read('has', options, () => {
+    return await this.#calls.read('has', { key, options }, () => {
       const bytes = encodeKey(key);
       return (call) =>
         call.conflict === 'siblings'
@@ -327,7 +327,7 @@ export class Keyspace<Value = unknown, Input = Value, ListedKey extends Key = Ke
   }
 
   async #fetchPage(options: PageOptions): Promise<FetchedPage<Value | undefined>> {
-    const answer = await this.#calls.read('scan', options, () => {
+    const answer = await this.#calls.read('scan', { options }, () => {
       const message = scanMessage(options);
       return async (call) => {
         const hasSiblings = call.conflict === 'siblings';
@@ -338,7 +338,7 @@ export class Keyspace<Value = unknown, Input = Value, ListedKey extends Key = Ke
   }
 
   #toGet(key: Key, options: ReadOptions): () => Promise<Entry<Value>> {
-    return this.#calls.read('get', options, () => {
+    return this.#calls.read('get', { key, options }, () => {
       const bytes = encodeKey(key);
       return (call) => {
         const { conflict, mode } = call.rules;

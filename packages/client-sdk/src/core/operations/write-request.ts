@@ -45,6 +45,10 @@ export class WriteRequest<Write extends Written, Result> implements Request<Resu
     this.#kind = kind;
   }
 
+  get key(): Uint8Array {
+    return this.#write.key;
+  }
+
   get bytes(): number {
     const { key, value }: Written = this.#write;
     return key.length + (isValue(value) ? value.bytes.length : 0);

@@ -14,6 +14,8 @@ export interface Request<Result> {
   readonly to: Destination;
   /** The size of its key and value. */
   readonly bytes: number;
+  /** Set for a write to one key. Such writes leave the send queue in call order. */
+  readonly key?: Uint8Array;
   readonly rules?: RetryRules | undefined;
   /** Present if the request carries the writes of several calls. */
   readonly sharing?: Sharing;

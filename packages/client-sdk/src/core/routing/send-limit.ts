@@ -44,13 +44,20 @@ export class SendLimit {
     this.#set(this.#cutTo);
   }
 
+  /** Records the end of a request. Returns true if it was late. */
+  ended(afterMs: number, timeoutMs: number): boolean {
+    const isLate = afterMs > Math.min(timeoutMs * lateShare, this.#boundMs);
+    this.count(isLate, 1);
+    return isLate;
+  }
+
   /**
-   * Records the end of a request. After as many requests as the limit allows, the limit doubles, or halves if most were
-   * late. A few late ones prove nothing, because some requests are slow by nature.
+   * Counts ended requests. After as many requests as the limit allows, the limit doubles, or halves if most were late. A
+   * few late ones prove nothing, because some requests are slow by nature.
    */
-  ended(afterMs: number, timeoutMs: number): void {
-    this.#ended += 1;
-    if (afterMs > Math.min(timeoutMs * lateShare, this.#boundMs)) this.#late += 1;
+  count(areLate: boolean, ended: number): void {
+    this.#ended += ended;
+    if (areLate) this.#late += ended;
     if (this.#ended < this.#requests) return;
     const requests = this.#requests;
     if (this.#late > this.#ended / 2) this.#set(requests / 2);

@@ -3,6 +3,8 @@ import { VirtualTime } from '../../testing/virtual-time.ts';
 import { CallContext } from './call-context.ts';
 import { type Queued, SendQueue } from './send-queue.ts';
 
+const to = { keyspaceId: 1, epoch: 1, partition: 0, addresses: [], replicas: [], nameOf: String };
+
 it('the send queue starts writes in call order, whatever its limit has become', () => {
   const time = new VirtualTime();
   const now = (): number => time.now;
@@ -19,7 +21,7 @@ it('the send queue starts writes in call order, whatever its limit has become', 
   const write = (): void => {
     const index = calls++;
     const queued: Queued = {
-      request: { kind: 'write', bytes: 0 },
+      request: { kind: 'write', bytes: 0, to },
       call: new CallContext(time.now, {}, 5000),
       begin: () => {
         running.add(queued);
@@ -51,7 +53,7 @@ it('reads get a quarter of the limit while unanswered writes use all of it', () 
   for (const kind of ['write', 'read'] as const) {
     for (let n = 0; n < 100; n++) {
       const queued: Queued = {
-        request: { kind, bytes: 0 },
+        request: { kind, bytes: 0, to },
         call: new CallContext(time.now, {}, 5000),
         begin: () => started[kind].push(queued),
         refuse: (error) => expect.unreachable(error.message),

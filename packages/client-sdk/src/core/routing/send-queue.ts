@@ -1,11 +1,12 @@
 /**
  * Holds requests back until earlier ones are answered. A client keeps only enough in flight to keep the nodes busy, and
  * a request that waits here has certainly not been applied. Reads and writes alternate, each in call order, so that a
- * burst of one kind does not starve the other.
+ * burst of one kind does not starve the other. A request within the share of its node does not wait (node-shares.ts).
  */
 import { WaitQueue, waitShare } from '@kv/wire/internal';
 import { overloadedForMs } from '../transport/peer.ts';
 import { closedError, KvError, shedError } from '../values/errors.ts';
+import type { Key } from '../values/key.ts';
 import type { CallContext } from './call-context.ts';
 import { type QueuePorts, QueueWait } from './queue-wait.ts';
 import { RefusalTimer } from './refusal-timer.ts';
@@ -13,7 +14,7 @@ import type { Request } from './request.ts';
 import { SendLimit } from './send-limit.ts';
 
 /** Higher: faster for large values where nodes are far away. Lower: less is in doubt when a node is lost. */
-const maxBytesInFlight = 7 * 1024 * 1024;
+export const maxBytesInFlight: number = 7 * 1024 * 1024;
 /** Reads may use this share of the limit even while writes use all of it: a backup holds up only writes. */
 const readShare = 0.25;
 /** A program can make more calls than fit in memory. */
@@ -37,12 +38,29 @@ interface WaitTerms {
 type Kind = Request<unknown>['kind'];
 
 export interface Queued {
-  readonly request: Pick<Request<unknown>, 'kind' | 'bytes'>;
+  readonly request: Pick<Request<unknown>, 'kind' | 'bytes' | 'to' | 'key'>;
   readonly call: CallContext;
   /** Called when the queue admits the request. {@link SendQueue.left} must follow when it ends, unless it is taken back. */
   begin(): void;
   /** Called in place of `begin`: QUEUE_FULL, BUSY, UNREACHABLE, TIMEOUT, ABORTED or CLOSED. */
   refuse(error: KvError): void;
+}
+
+/** The room that each node has beside the common limit. */
+export interface Shares {
+  /** True if a new call for this key would probably not wait. @throws as `encodeKey` */
+  hasRoomFor(keyspace: string, key: Key): boolean;
+  /** True if a new request may start within its share. */
+  admits(queued: Queued): boolean;
+  /** Returns a waiting request that may start within the share of this request. */
+  next(beside: Queued): QueueWait | undefined;
+  /** Records that a request waits, until the returned function is called. */
+  waits(queued: Queued, wait: QueueWait): () => void;
+  /** Records that a request begins or ceases to be in flight. */
+  count(queued: Queued, change: 1 | -1): void;
+  /** Records that a node was busy. Returns true if the request is still within its share. */
+  keepsRefused(queued: Queued, sentAt: number, now: number): boolean;
+  ended(queued: Queued, isLate: boolean): void;
 }
 
 export class SendQueue {
@@ -55,6 +73,7 @@ export class SendQueue {
   #lastWriteMs: number | undefined;
   #lastWriteAt = Number.NEGATIVE_INFINITY;
   readonly #ports: QueuePorts;
+  readonly #shares: Shares | undefined;
   readonly #waiting = { read: new WaitQueue<QueueWait>(), write: new WaitQueue<QueueWait>() };
   /** The requests that a node has refused. They go before the others of their kind. */
   readonly #takenBack = { read: new WaitQueue<QueueWait>(), write: new WaitQueue<QueueWait>() };
@@ -67,8 +86,9 @@ export class SendQueue {
   /** Guards against recursion: an admitted request may end synchronously. */
   #isLettingIn = false;
 
-  constructor(ports: QueuePorts) {
+  constructor(ports: QueuePorts, shares?: Shares) {
     this.#ports = ports;
+    this.#shares = shares;
     this.#refusals = new RefusalTimer(ports.timers);
   }
 
@@ -77,21 +97,27 @@ export class SendQueue {
     return now - this.busyAt < overloadedForMs;
   }
 
-  /** Returns undefined if a new call may {@link enter}. Otherwise the promise resolves when the call must fail. */
-  refusalFor(kind: Kind, terms: WaitTerms): Promise<void> | undefined {
+  /**
+   * Returns undefined if a new call may {@link enter}. Otherwise the promise resolves when the call must fail.
+   * @param key undefined unless the call has exactly one key
+   */
+  refusalFor(kind: Kind, terms: WaitTerms, keyspace: string, key: Key | undefined): Promise<void> | undefined {
     if (this.#hasRoom(kind) || terms.signal?.aborted === true) return undefined;
     const { timeoutMs = 0, [patience]: patienceMs = waitShare * timeoutMs } = terms;
     const now = this.#ports.clock.monotonicMs();
     const queue = this.#waiting[kind];
     const isTooLong = patienceMs > 0 && queue.isTooLongFor(patienceMs, now, timeoutMs > 0);
     if (!isTooLong || this.#ports.outage() !== undefined) return undefined;
+    if (key !== undefined && this.#shares?.hasRoomFor(keyspace, key)) return undefined;
     queue.refused(patienceMs, now);
     return this.#refusals.due(now, terms.timeoutMs);
   }
 
   enter(queued: Queued): void {
-    if (this.#hasRoom(queued.request.kind)) this.#begin(queued);
-    else this.#wait(queued, this.#waiting);
+    if (this.#hasRoom(queued.request.kind) || this.#shares?.admits(queued)) return this.#begin(queued);
+    this.#wait(queued, this.#waiting);
+    // A share may be unused although requests wait for it, if the request that held them up has failed.
+    if (this.#shares?.next(queued)) this.#letIn(queued);
   }
 
   /**
@@ -100,7 +126,9 @@ export class SendQueue {
    * @param suspend called first if the request is taken back
    */
   takesBack(queued: Queued, sentAt: number, suspend: () => void): boolean {
-    this.#limit.refused(sentAt, this.#ports.clock.monotonicMs());
+    const now = this.#ports.clock.monotonicMs();
+    this.#limit.refused(sentAt, now);
+    if (this.#shares?.keepsRefused(queued, sentAt, now)) return false;
     // The request must leave no room behind, or a new call would pass all that wait.
     if (this.#hasRoom(queued.request.kind, 1, 0)) return false;
     suspend();
@@ -123,9 +151,10 @@ export class SendQueue {
 
   /** Records the end of an admitted request. */
   left(queued: Queued, afterMs: number): void {
-    this.#limit.ended(afterMs, queued.call.timeoutMs);
+    const isLate = this.#limit.ended(afterMs, queued.call.timeoutMs);
+    this.#shares?.ended(queued, isLate);
     this.#count(queued, -1);
-    if (!this.#isLettingIn) this.#letIn();
+    this.#letIn(queued);
   }
 
   /** Charges the memory of a request that waits in the client. Returns the function that releases it, or QUEUE_FULL. */
@@ -155,7 +184,9 @@ export class SendQueue {
     return read + write - leaving < limit && bytes < maxBytesInFlight;
   }
 
-  #count({ request }: Queued, change: 1 | -1): void {
+  #count(queued: Queued, change: 1 | -1): void {
+    const { request } = queued;
+    this.#shares?.count(queued, change);
     this.#inFlight[request.kind] += change;
     this.#bytesInFlight += change * request.bytes;
   }
@@ -165,14 +196,17 @@ export class SendQueue {
     queued.begin();
   }
 
-  #letIn(): void {
+  /** Fills the common limit, and the share of this request. */
+  #letIn(beside: Queued): void {
+    if (this.#isLettingIn) return;
     this.#isLettingIn = true;
     for (;;) {
       const [read, write] = [this.#firstOf('read'), this.#firstOf('write')];
       const isReadNext = write === undefined || (read !== undefined && this.#lastLetIn === 'write');
-      const next = isReadNext ? read : write;
+      const first = isReadNext ? read : write;
+      const next = first ?? this.#shares?.next(beside);
       if (next === undefined) break;
-      this.#lastLetIn = isReadNext ? 'read' : 'write';
+      if (next === first) this.#lastLetIn = isReadNext ? 'read' : 'write';
       next.enter();
     }
     this.#isLettingIn = false;
@@ -191,6 +225,7 @@ export class SendQueue {
     if (release instanceof KvError) return queued.refuse(release);
     const over = (error?: KvError): void => {
       queue.remove(waiting, error === undefined);
+      leaveShare?.();
       if (error === shedError && call.hasOwnTimeout)
         queue.refused(waitShare * call.timeoutMs, this.#ports.clock.monotonicMs());
       release();
@@ -200,6 +235,7 @@ export class SendQueue {
     const late = (): KvError => this.#ports.outage() ?? shedError;
     const waiting = new QueueWait(this.#ports, { call, neededMs: call.neededMs, late, over });
     queue.add(waiting, waiting.since);
+    const leaveShare = this.#shares?.waits(queued, waiting);
   }
 }
 
