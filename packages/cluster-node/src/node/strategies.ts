@@ -42,6 +42,7 @@ import { mergeRecord } from '../services/hand-back/merge-record.ts';
 import { HintStore } from '../services/handoff/hint-store.ts';
 import { type HealingRules, healingRules } from '../services/lost-members/rules.ts';
 import { PurgeRound } from '../services/purge/purge-round.ts';
+import { changeMembersInSteps } from '../services/rebalance/member-change.ts';
 import { RangeReceiver } from '../services/rebalance/range-receiver.ts';
 import { Watches } from '../services/watch/service.ts';
 import { WorkQueue } from './clients/work-queue.ts';
@@ -87,6 +88,7 @@ export class Strategies {
   readonly journals: Factory<typeof Journals> = (...given) => new Journals(...given);
   readonly watches: Factory<typeof Watches> = (...given) => new Watches(...given);
   readonly votersOf: typeof votersOf = votersOf;
+  readonly changeMembers: typeof changeMembersInSteps = changeMembersInSteps;
   readonly healing: HealingRules = healingRules;
   readonly mergeRecord: typeof mergeRecord = mergeRecord;
   readonly scheduler: Factory<typeof Scheduler> = (...given) => new Scheduler(...given);

@@ -49,6 +49,8 @@ export class SimulatedCluster {
   readonly #nodes = new Map<string, SimulatedNode>();
   readonly #allNodes = new Map<string, SimulatedNode>();
   readonly #addresses = new Map<string, string>();
+  /** The hosts of the nodes that will join beside another node, by name. */
+  readonly #plannedHosts = new Map<string, string>();
   readonly #ranges = new Map<string, string>();
   readonly #clocks: SeededRandom;
   readonly #recruits: SeededRandom;
@@ -85,11 +87,25 @@ export class SimulatedCluster {
     return this.#addresses;
   }
 
-  /** Draws the identity of a new member. @param host default: a new one */
+  /** Lets a node that does not exist yet join on this host. It still fails on its own, as a process does. */
+  planHost(name: string, host: string): void {
+    this.#plannedHosts.set(name, host);
+  }
+
+  get hasNeighbours(): boolean {
+    return this.#plannedHosts.size > 0;
+  }
+
+  /** The address of a node that need not exist yet. */
+  plannedAddress(name: string): string {
+    return addressOfNode(name, this.#plannedHosts.get(name));
+  }
+
+  /** Draws the identity of a new member. @param host default: the planned one, or else a new one */
   drawMember(host?: string): Recruit {
     this.#members += 1;
     const name = nameOf(this.#members);
-    return { id: drawUuid(this.#recruits), name, address: addressOfNode(name, host) };
+    return { id: drawUuid(this.#recruits), name, address: addressOfNode(name, host ?? this.#plannedHosts.get(name)) };
   }
 
   /** Creates the member's node on a new machine. */

@@ -179,3 +179,21 @@ function withHandoverAnswers(
     },
   };
 }
+
+/** The node joins as if it had a server of its own, so that server gets two replicas of some keys. */
+export const ignoresNeighbours: PlantedBug = {
+  name: 'ignores-neighbours',
+  wrong: 'lets a node join beside another one without putting both into one rack',
+  needsNeighbours: true,
+  strategies: (defaults) => ({
+    ...defaults,
+    *changeMembers(state, change, stateOf) {
+      if (change.kind !== 'join') return yield* defaults.changeMembers(state, change, stateOf);
+      const { id, address } = change.member;
+      const apart = { ...change, member: { ...change.member, address: `${id}:1` } };
+      const next = yield* defaults.changeMembers(state, apart, stateOf);
+      if (state.members.some((member) => member.id === id)) return state;
+      return { ...next, members: next.members.map((member) => (member.id === id ? { ...member, address } : member)) };
+    },
+  }),
+};

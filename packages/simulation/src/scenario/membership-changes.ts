@@ -19,6 +19,8 @@ export interface MembershipChangesDependencies {
   readonly cluster: SimulatedCluster;
   readonly random: SeededRandom;
   readonly focus: Focus | undefined;
+  /** True if nodes join beside others. */
+  readonly sharesHosts: boolean;
 }
 
 export interface Risks {

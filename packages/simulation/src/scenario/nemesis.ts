@@ -53,6 +53,7 @@ export class Nemesis {
   readonly #noisyLinks: Direction[] = [];
   readonly #operations: PendingOperations;
   readonly #referee: Referee | undefined;
+  readonly #addressOfNode: (name: string) => string;
   readonly #disks: DiskFaults;
   readonly #ambushes = new Ambushes();
   #ended = false;
@@ -63,7 +64,9 @@ export class Nemesis {
     nodes: ReadonlyMap<string, SimulatedNode>,
     operations: PendingOperations,
     referee?: Referee,
+    addressOf: (name: string) => string = addressOfNode,
   ) {
+    this.#addressOfNode = addressOf;
     this.#world = world;
     this.#nodes = nodes;
     this.#operations = operations;
@@ -371,7 +374,7 @@ export class Nemesis {
 
   /** A client listens at an address that is its name. */
   #addressOf(name: string): string {
-    return name.startsWith('node-') ? addressOfNode(name) : name;
+    return name.startsWith('node-') ? this.#addressOfNode(name) : name;
   }
 
   #machine(name: string): Machine {

@@ -35,6 +35,8 @@ export interface PlantedBug extends Replacements {
   readonly createClient?: typeof createClientWith;
   /** True if the bug shows only where partitions split. */
   readonly needsSplits?: boolean;
+  /** True if the bug shows only where nodes join beside others. */
+  readonly needsNeighbours?: boolean;
   /** True if the bug shows only where keys have one copy. */
   readonly needsOneCopy?: boolean;
 }
@@ -45,9 +47,15 @@ export function scenarioOf(bug: PlantedBug): ScenarioName {
 }
 
 /** Replaces nothing, but gives a run the same settings as `bug` does. */
-export function harmless({ within, createClient, needsSplits = false, needsOneCopy = false }: PlantedBug): PlantedBug {
+export function harmless({
+  within,
+  createClient,
+  needsSplits = false,
+  needsOneCopy = false,
+  needsNeighbours = false,
+}: PlantedBug): PlantedBug {
   const settings = { ...(within && { within }), ...(createClient && { createClient: createClientWith }) };
-  return { name: 'none', wrong: 'does nothing wrong', ...settings, needsSplits, needsOneCopy };
+  return { name: 'none', wrong: 'does nothing wrong', ...settings, needsSplits, needsOneCopy, needsNeighbours };
 }
 
 /**
@@ -67,6 +75,11 @@ export function bankShareOf(scenario: ScenarioName, bug: PlantedBug | undefined)
 /** Nor do its partitions split, unless the bug needs that. */
 export function splitShareOf(scenario: ScenarioName, bug: PlantedBug | undefined): number {
   return bug === undefined || bug.needsSplits === true ? (scenarios[scenario].splitting ?? 0) : 0;
+}
+
+/** In a run with a planted bug, nodes join beside others only if the bug needs that, and then always. */
+export function sharingShareOf(scenario: ScenarioName, bug: PlantedBug | undefined): number {
+  return bug === undefined ? (scenarios[scenario].sharing ?? 0) : Number(bug.needsNeighbours === true);
 }
 
 /** A run with a planted bug begins with one copy only if the bug needs that, and then always. */

@@ -2,7 +2,7 @@
  * Makes servers join during the workload and the faults. Each asks random serving nodes until it is accepted as a
  * member, and then starts. Sometimes its process crashes soon after. If no partition is left for it, they split.
  */
-import { nameOf, type Recruit, type SimulatedCluster } from '../cluster/simulated-cluster.ts';
+import { hostOf, nameOf, type Recruit, type SimulatedCluster } from '../cluster/simulated-cluster.ts';
 import type { SimulatedNode } from '../cluster/simulated-node.ts';
 import { processCrash } from '../world/disk/crash.ts';
 import type { SeededRandom } from '../world/kernel/seeded-random.ts';
@@ -14,9 +14,12 @@ export interface RecruiterDependencies {
   readonly random: SeededRandom;
   /** True if ambushes are the only faults. They need a rebalance, so at least one server joins. */
   readonly onlyAmbushes: boolean;
+  /** True if most of them join on the host of a founder. */
+  readonly sharesHosts: boolean;
 }
 
 const maxRecruits = 2;
+const maxNeighbours = 3;
 const askEveryMs = 3000;
 const timeoutMs = 2500;
 
@@ -27,10 +30,16 @@ export class Recruiter {
   #waiting: number;
 
   constructor(dependencies: RecruiterDependencies) {
-    const { cluster, random, onlyAmbushes } = dependencies;
+    const { cluster, random, onlyAmbushes, sharesHosts } = dependencies;
     this.#dependencies = dependencies;
-    this.#waiting = random.pick([onlyAmbushes ? maxRecruits : 0, 1, 1, maxRecruits]);
+    this.#waiting = sharesHosts
+      ? random.integer(1, maxNeighbours)
+      : random.pick([onlyAmbushes ? maxRecruits : 0, 1, 1, maxRecruits]);
     this.names = Array.from({ length: this.#waiting }, (_, index) => nameOf(cluster.nodes.size + index + 1));
+    const hosts = cluster.addresses.slice(0, 2).map(hostOf);
+    for (const [index, name] of (sharesHosts ? this.names : []).entries()) {
+      if (index === 0 || random.chance(0.7)) cluster.planHost(name, random.pick(hosts));
+    }
   }
 
   begin(durationMs: number): void {
@@ -57,7 +66,9 @@ export class Recruiter {
     };
     world.scheduler.after(askEveryMs, () => end(() => this.#ask(member)));
     if (asked?.ready !== true) return;
-    asked.changeMembers({ kind: 'join', member: { ...member, weight: 1 } }, timeoutMs, (result) => {
+    asked.changeMembers({ kind: 'join', member }, timeoutMs, (result) => {
+      // A keyspace may have more replicas than there are servers. Then another node joins, in the end on a server of its own.
+      if (result.outcome === 'refused' && result.error.code === 'TOO_FEW_MEMBERS') end(() => this.#ask(undefined));
       if (result.outcome !== 'changed') return;
       end(() => {
         this.#waiting -= 1;

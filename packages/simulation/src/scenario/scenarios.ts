@@ -25,6 +25,8 @@ export interface Scenario {
   readonly hasSilentMember?: boolean;
   /** The share of seeds in which servers join and leave. */
   readonly moving?: number;
+  /** The share of those seeds in which nodes join beside others. Seeds with wrong clocks have no such joins. */
+  readonly sharing?: number;
   /** The share of seeds in which the partitions split, see `split-plan.ts`. */
   readonly splitting?: number;
   /** True if some seeds have a focus, see `focus.ts`. */
@@ -42,7 +44,7 @@ export interface Scenario {
 
 /**
  * - `mixed`: eventual, strong and siblings keyspaces at once. In some seeds servers also join and leave.
- * - `membership`: like `mixed`, and servers join and leave in every seed. In most seeds the partitions split.
+ * - `membership`: like `mixed`, and servers join and leave in every seed. Some nodes join beside others. In most seeds the partitions split.
  * - `watch`: an eventual keyspace with watchers. In some seeds servers join and leave.
  * - `strong-watch`: a strong keyspace with watchers, who do not hear from one member until the faults are over.
  * - `calm`: no faults, and no changes of members.
@@ -103,6 +105,7 @@ export const scenarios: Readonly<Record<ScenarioName, Scenario>> = {
     faults: true,
     hasSdk: true,
     moving: 1,
+    sharing: 0.5,
     splitting: 0.6,
     watched: 0.5,
     bank: 0.3,

@@ -7,7 +7,7 @@ import { type Availability, availabilityOf, checkAvailability } from '../checker
 import { checkDisks } from '../checkers/check-disks.ts';
 import { RealClient } from '../cluster/real-client.ts';
 import type { ScanClient } from '../cluster/scan-client.ts';
-import { addressOfNode, SimulatedCluster } from '../cluster/simulated-cluster.ts';
+import { SimulatedCluster } from '../cluster/simulated-cluster.ts';
 import { readStoredCopies } from '../cluster/stored-copies.ts';
 import type { KeyspaceHistory, StoredCopy, Violation } from '../history/history.ts';
 import { configOf, keysOf, type KeyspaceOptions } from '../options/keyspace-options.ts';
@@ -33,7 +33,7 @@ import { MembershipChanges, type Risks } from './membership-changes.ts';
 import { Nemesis } from './nemesis.ts';
 import { drawCopies } from './one-copy.ts';
 import { calmed, type ScenarioOptions, toleratesLoss, watched, withAbsentSince } from './options.ts';
-import { bankShareOf, type PlantedBug, sdkOf, splitShareOf } from './planted-bug.ts';
+import { bankShareOf, type PlantedBug, sdkOf, sharingShareOf, splitShareOf } from './planted-bug.ts';
 import { Probes } from './probes.ts';
 import { Recorder } from './recorder.ts';
 import { Renames } from './renames.ts';
@@ -146,12 +146,16 @@ export class Simulation {
       random: random.fork('administrator'),
       topologies: this.#witnesses.topologies,
     });
-    this.#membership = copiesMove ? new MembershipChanges({ ...shared, random, focus }) : undefined;
+    const testsLock = hasRareUses && ofLocks.length > 0 && !focus && random.fork('lock-clocks').chance(0.5);
+    const needsTime = testsLock || options.keyspaces.some(({ ttlShare }) => ttlShare > 0);
+    // Each simulated node has a clock of its own, and the nodes of one server must not disagree about the time.
+    const sharesHosts = !needsTime && random.fork('sharing').chance(sharingShareOf(scenario, bug));
+    this.#membership = copiesMove ? new MembershipChanges({ ...shared, random, focus, sharesHosts }) : undefined;
     this.#watchers =
       witness &&
       new Watchers({ ...shared, random: random.fork('watchers'), witness, hasSilentMember }, options.keyspaces);
     const create = sdkOf(scenario, bug);
-    const joiners = this.#membership?.names.map((name) => addressOfNode(name)) ?? [];
+    const joiners = this.#membership?.names.map((name) => this.#cluster.plannedAddress(name)) ?? [];
     const losesReplies = focus !== 'kills' && without?.has('loss') !== true;
     this.#clients = makeClients({ ...shared, random }, options, create && { create, joiners, losesReplies });
     this.#scanners = makeScanners({ ...shared, random }, options);
@@ -172,8 +176,6 @@ export class Simulation {
     const splitting = { ...shared, random: random.fork('splits'), waitsForLoss: focus === 'damage' };
     this.splits = new Splits(splitting, drawSplits(random.fork('split-plan'), options));
     if (focus !== 'kills') plan.push(...drawAbsences(random.fork('absences'), this.splits.planned, first));
-    const testsLock = hasRareUses && ofLocks.length > 0 && !focus && random.fork('lock-clocks').chance(0.5);
-    const needsTime = testsLock || options.keyspaces.some(({ ttlShare }) => ttlShare > 0);
     const setsClocks = faults && needsTime && without?.has('clock-jump') !== true;
     const clockFaults = random.fork('wrong-clocks');
     const wrong = setsClocks ? drawWrongClocks(clockFaults, first) : new Set<string>();
@@ -242,7 +244,9 @@ export class Simulation {
 
   async #work(): Promise<Nemesis> {
     const { world, recorder } = this;
-    const nemesis = new Nemesis(world, this.#cluster.nodes, recorder, this.#probes);
+    const nemesis = new Nemesis(world, this.#cluster.nodes, recorder, this.#probes, (name) =>
+      this.#cluster.plannedAddress(name),
+    );
     this.#witnesses.onSent((from, to, frame) => nemesis.heard(from, to, frame));
     const late = { world, cluster: this.#cluster, keyspaces: this.options.keyspaces };
     this.#witnesses.onSent((from, to, frame) => sendLateRequest(late, from, to, frame));

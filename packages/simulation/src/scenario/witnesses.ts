@@ -13,6 +13,7 @@ import { HintMemory } from '../checkers/hint-memory.ts';
 import { type Keeper, KeptHints } from '../checkers/kept-hints.ts';
 import { OneTopology } from '../checkers/one-topology.ts';
 import { type ReplicaClaim, ReplicaMemory } from '../checkers/replica-memory.ts';
+import { ServersApart } from '../checkers/servers-apart.ts';
 import { Succession } from '../checkers/succession.ts';
 import { WatermarkMemory } from '../checkers/watermark-memory.ts';
 import { listenToNodes } from '../cluster/listen-to-nodes.ts';
@@ -41,6 +42,7 @@ export type FrameListener = (from: string, to: string, frame: Frame) => void;
 
 export class Witnesses {
   readonly topologies: OneTopology = new OneTopology();
+  readonly #serversApart = new ServersApart();
   readonly #dependencies: WitnessesDependencies;
   readonly #succession = new Succession();
   /** For each key, the versions that are tombstones or have a time to live. */
@@ -66,7 +68,15 @@ export class Witnesses {
 
   get violations(): readonly Violation[] {
     const memories = [this.#replicas, this.#acceptors, this.#watermarks, this.#hints, this.#keptHints];
-    const all = [...memories, this.#succession, this.#clockHears, this.#givenUp, this.#absences, this.topologies];
+    const all = [
+      ...memories,
+      this.#succession,
+      this.#clockHears,
+      this.#givenUp,
+      this.#absences,
+      this.topologies,
+      this.#serversApart,
+    ];
     return all.flatMap(({ violations }) => violations);
   }
 
@@ -190,7 +200,9 @@ export class Witnesses {
   #hearOfEpoch(member: string, message: AboutEpoch, proposed: number): void {
     const { topologies } = this;
     if (message.type !== 'topology-reply') {
-      return topologies.spread(member, message.type === 'topology' ? message : message.topology);
+      const state = message.type === 'topology' ? message : message.topology;
+      if (this.#dependencies.cluster.hasNeighbours) this.#serversApart.seen(state);
+      return topologies.spread(member, state);
     }
     const { reply } = message;
     if (reply.type === 'accepted') topologies.accepted(proposed, member);

@@ -2,16 +2,31 @@
 
 interface Server {
   readonly weight: number;
+  readonly address?: string | undefined;
+  readonly rack?: string | undefined;
   readonly dataCentre?: string | undefined;
 }
 
-/** A member of a witness has at most this weight, and at most this fraction of the highest weight. */
+/** A member of a witness has at most this weight, and its machine at most this fraction of the weight of the heaviest machine. */
 const witnessWeight = 0.1;
 
 export function withoutWitnesses<Member extends Server>(members: readonly Member[]): readonly Member[] {
-  const limit = witnessWeight * Math.min(1, Math.max(...members.map(({ weight }) => weight)));
-  const storing = new Set(members.filter(({ weight }) => weight > limit).map(({ dataCentre }) => dataCentre));
+  const machines = machineWeights(members);
+  const heaviest = Math.max(...machines);
+  const stores = ({ weight }: Server, at: number): boolean =>
+    weight > witnessWeight || (machines[at] ?? 0) > witnessWeight * heaviest;
+  const storing = new Set(members.filter(stores).map(({ dataCentre }) => dataCentre));
   return members.filter(({ dataCentre }) => storing.has(dataCentre));
+}
+
+/** Returns the weight of each member's machine. The members of one host and one rack may have divided that weight. */
+function machineWeights(members: readonly Server[]): number[] {
+  const keys = members.map(({ address, rack, dataCentre }, at) =>
+    address === undefined || rack === undefined ? at : JSON.stringify([address.replace(/:\d+$/, ''), dataCentre, rack]),
+  );
+  const sums = new Map<string | number, number>();
+  for (const [at, key] of keys.entries()) sums.set(key, (sums.get(key) ?? 0) + (members[at]?.weight ?? 0));
+  return keys.map((key) => sums.get(key) ?? 0);
 }
 
 /**

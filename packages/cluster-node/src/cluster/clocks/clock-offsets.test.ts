@@ -321,3 +321,16 @@ describe('the time that a majority has reached', () => {
     expect(offsets.toldMs()).toBe(time.wallMs());
   });
 });
+
+it('ClockOffsets counts the members of one machine as one clock', () => {
+  const others = ['a2', 'b1', 'c1', 'c2', 'c3', 'c4'];
+  const clockOf = (member: string) => (member[0] === 'a' ? undefined : member[0]);
+  const right = new ClockOffsets(time, () => others, undefined, clockOf);
+  for (const member of others) hear(right, member, member[0] === 'c' ? 60_000 : 0);
+  expect(right.correctionMs).toBe(0);
+  expect(right.all()).toHaveLength(6);
+
+  const wrong = new ClockOffsets(time, () => ['a2', 'a3', 'a4', 'b1', 'c1'], undefined, clockOf);
+  for (const member of ['a2', 'a3', 'a4', 'b1', 'c1']) hear(wrong, member, member[0] === 'a' ? 0 : 60_000);
+  expect(wrong.correctionMs).toBeCloseTo(60_000, -1);
+});

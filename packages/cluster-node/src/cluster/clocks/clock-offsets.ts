@@ -11,6 +11,7 @@
  * - One wrong clock among three corrects only its own member, once that has samples of both others.
  * - With an even number of clocks, the nearer of the two middle ones counts. A tie moves no clock that may be right.
  * - A member with too few samples uses its own clock.
+ * - The members of one machine read one clock, which counts once. So no machine can outvote the others.
  *
  * The sample of a stopped member is extrapolated, and its error grows with time.
  */
@@ -67,6 +68,7 @@ export class ClockOffsets {
   readonly #clock: Clock;
   readonly #certain: Pick<CertainTime, 'nowMs'>;
   readonly #others: () => readonly string[];
+  readonly #clockOf: (member: string) => string | undefined;
   readonly #samples = new Map<string, Bounds>();
   /** The sample of this member's own wall clock. */
   #own: Bounds;
@@ -94,8 +96,15 @@ export class ClockOffsets {
   /**
    * @param others returns the ids of all other members of the cluster
    * @param certain the corrected clock is never behind this time
+   * @param clockOf names the clock that another member reads. Returns undefined if that is this member's own clock
    */
-  constructor(clock: Clock, others: () => readonly string[], certain: Pick<CertainTime, 'nowMs'> = { nowMs: () => 0 }) {
+  constructor(
+    clock: Clock,
+    others: () => readonly string[],
+    certain: Pick<CertainTime, 'nowMs'> = { nowMs: () => 0 },
+    clockOf: (member: string) => string | undefined = (member) => member,
+  ) {
+    this.#clockOf = clockOf;
     this.#clock = clock;
     this.#certain = certain;
     this.#others = others;
@@ -112,7 +121,8 @@ export class ClockOffsets {
     this.#samples.set(member, known === undefined ? bounds : better(bounds, known, receivedAt));
     this.#newSamples += 1;
     // With half of the clocks, `latestMs` has a value. With more than half, this member's clock is judged.
-    const isDecisive = known === undefined && Math.abs(this.#samples.size - others.size / 2) <= 1;
+    const isDecisive =
+      known === undefined && Math.abs(this.#sampledClocks(receivedAt).size - this.#countOtherClocks() / 2) <= 1;
     if (isDecisive || this.#newSamples >= this.#samples.size * recomputeAtShare) this.#recompute(receivedAt);
   }
 
@@ -217,10 +227,12 @@ export class ClockOffsets {
   #recompute(now: number): void {
     this.#dropStaleSamples(now);
     this.#newSamples = 0;
-    const lows = new Float64Array(this.#samples.size);
-    const highs = new Float64Array(this.#samples.size);
+    const sampled = this.#sampledClocks(now);
+    const clocks = this.#countOtherClocks() + 1;
+    const lows = new Float64Array(sampled.size);
+    const highs = new Float64Array(sampled.size);
     let index = 0;
-    for (const sample of this.#samples.values()) {
+    for (const sample of sampled.values()) {
       const { low, high } = widened(sample, now);
       lows[index] = low;
       highs[index] = high;
@@ -228,14 +240,31 @@ export class ClockOffsets {
     }
     lows.sort().reverse();
     highs.sort();
-    // The clocks up to this index are a majority of all members.
-    const last = Math.floor((this.#others().length + 1) / 2);
+    // The clocks up to this index are a majority of all clocks.
+    const last = Math.floor(clocks / 2);
     this.#highs = highs;
-    this.#enough = Math.ceil((this.#others().length + 1) / 2);
+    this.#enough = Math.ceil(clocks / 2);
     this.#low = lows[last] ?? Number.NEGATIVE_INFINITY;
     this.#high = highs[last] ?? Number.POSITIVE_INFINITY;
     this.#latest = highs.at(-1) ?? Number.POSITIVE_INFINITY;
     this.#lowWithOwn = last === 0 ? Number.POSITIVE_INFINITY : (lows[last - 1] ?? Number.NEGATIVE_INFINITY);
+  }
+
+  /** Returns the best sample of each other clock. */
+  #sampledClocks(now: number): ReadonlyMap<string, Bounds> {
+    const sampled = new Map<string, Bounds>();
+    for (const [member, sample] of this.#samples) {
+      const clock = this.#clockOf(member);
+      if (clock === undefined) continue;
+      const other = sampled.get(clock);
+      sampled.set(clock, other === undefined ? sample : better(sample, other, now));
+    }
+    return sampled;
+  }
+
+  #countOtherClocks(): number {
+    const clocks = new Set(this.#others().map((member) => this.#clockOf(member)));
+    return clocks.size - Number(clocks.has(undefined));
   }
 
   /**

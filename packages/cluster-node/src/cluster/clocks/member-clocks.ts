@@ -12,6 +12,7 @@ import type { Factory, Uses } from '../../base/basics.ts';
 import type { DiskWatch } from '../../base/disk-watch.ts';
 import type { Clock } from '../../base/ports.ts';
 import { ownersOnly } from '../topology/keyspace-settings.ts';
+import { sharedMachines } from '../topology/machines.ts';
 import { otherRingMembers } from '../topology/places.ts';
 import type { PlacedTopology } from '../topology/topology.ts';
 import { CertainTime } from './certain-time.ts';
@@ -32,6 +33,20 @@ interface MemberClocksParts
 /** The certain time is stored from this long before a deadline, so that the stored time is recent when the value expires. */
 const expiryLeadMs = 2000;
 
+/** The other members whose clocks count, and the clock that each of them reads: see `ClockOffsets`. */
+interface Voices {
+  readonly others: readonly string[];
+  readonly clockOf: (member: string) => string | undefined;
+}
+
+/** In a cluster on one machine each member counts. */
+function voicesFor(self: string, topology: PlacedTopology): Voices {
+  const machineOf = sharedMachines(topology.state, (id) => topology.member(id)?.address ?? '') ?? ((id) => id);
+  const clockOf = (member: string): string | undefined =>
+    machineOf(member) === machineOf(self) ? undefined : machineOf(member);
+  return { others: otherRingMembers(topology.state, self), clockOf };
+}
+
 export class MemberClocks {
   readonly stamps: StampSource;
   readonly offsets: ClockOffsets;
@@ -45,14 +60,19 @@ export class MemberClocks {
 
   constructor(parts: MemberClocksParts) {
     const { self, clock, log, topology, options, strategies } = parts;
-    let last: { readonly of: PlacedTopology; readonly others: readonly string[] } | undefined;
-    const others = (): readonly string[] => {
-      if (last?.of !== topology()) last = { of: topology(), others: otherRingMembers(topology().state, self) };
-      return last.others;
+    let last: (Voices & { readonly of: PlacedTopology }) | undefined;
+    const voices = (): Voices => {
+      if (last?.of !== topology()) last = { of: topology(), ...voicesFor(self, topology()) };
+      return last;
     };
     this.#parts = parts;
     this.certain = new CertainTime(parts);
-    this.offsets = strategies.clockOffsets(clock, others, this.certain);
+    this.offsets = strategies.clockOffsets(
+      clock,
+      () => voices().others,
+      this.certain,
+      (member) => voices().clockOf(member),
+    );
     this.corrected = { wallMs: () => this.offsets.correctedMs(), monotonicMs: () => clock.monotonicMs() };
     this.stamps = new StampSource(parts);
     this.#alarm = clockAlarm(this.offsets, log, options.maxAheadMs);

@@ -1,8 +1,12 @@
-/** Racks and data centres: groups of members that can fail together. */
+/** Machines, racks and data centres: groups of members that can fail together. */
 import type { TopologyMember } from '@kv/wire';
 
 /** Returns a name that is the same for exactly the members of one group. */
 export type DomainOf = (member: TopologyMember) => string;
+
+/** Members whose addresses have the same host are on one machine. */
+export const machineOf = ({ address }: Pick<TopologyMember, 'address'>): string =>
+  address.slice(0, address.lastIndexOf(':')).toLowerCase();
 
 export const dataCentreOf: DomainOf = ({ dataCentre = '' }) => dataCentre;
 

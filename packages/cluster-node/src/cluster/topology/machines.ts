@@ -1,19 +1,20 @@
 /**
  * Several members on one machine. The ring and the voters know only racks, so the members of a machine must be in one rack, and there must
- * be enough racks. A cluster that is laid out in this way, as by `kv init --per-machine`, refuses changes that would end it.
+ * be enough racks. `kv init --per-machine` lays a cluster out in this way, and so does the first join beside another member. Such a
+ * cluster refuses changes that would end this layout.
  */
 import type { TopologyMember, TopologyState } from '@kv/wire';
 import { RequestError } from '../../base/errors.ts';
 import { copiesOf } from './data-centres.ts';
-import { type DomainOf, largestShare, rackOf } from './failure-domains.ts';
+import { type DomainOf, machineOf, rackOf } from './failure-domains.ts';
 import { stayingOwners } from './places.ts';
 
 /** With fewer racks, one of them has a majority of the voters. */
 const minRacks = 3;
 
-/** Members whose addresses have the same host are on one machine. */
-const machineOf = ({ address }: Pick<TopologyMember, 'address'>): string =>
-  address.slice(0, address.lastIndexOf(':')).toLowerCase();
+export function countMachines(members: readonly Pick<TopologyMember, 'address'>[]): number {
+  return new Set(members.map(machineOf)).size;
+}
 
 /**
  * Returns the machine of each member, by id. Returns undefined if machines need not be told apart: each member has its
@@ -28,40 +29,70 @@ export function sharedMachines(
   return size === 1 || size === members.length ? undefined : (member) => machines.get(member) ?? member;
 }
 
-/** Returns why a machine with several members could get two copies of a key or most voters. Undefined if none can. */
-function machineProblem(state: TopologyState): RequestError | undefined {
+/** Returns the other members on the machine of this one. Returns none if the whole cluster runs on that machine. */
+export function neighboursOf(
+  members: readonly TopologyMember[],
+  member: Pick<TopologyMember, 'id' | 'address'>,
+): TopologyMember[] {
+  const there = members.filter((each) => machineOf(each) === machineOf(member));
+  return there.length === members.length ? [] : there.filter(({ id }) => id !== member.id);
+}
+
+/** Returns the first two of these members that share a machine, but no rack. */
+function splitPair(members: readonly TopologyMember[]): readonly [TopologyMember, TopologyMember] | undefined {
   const first = new Map<string, TopologyMember>();
-  for (const member of state.members) {
+  for (const member of members) {
     const other = first.get(machineOf(member));
     if (other === undefined) first.set(machineOf(member), member);
-    else if (rackOf(other) !== rackOf(member)) {
-      const found = `${member.name} and ${other.name} would be on one machine, but not in one rack`;
-      return new RequestError('NOT_SUPPORTED', `${found}: that machine could get two replicas of a key`);
-    }
+    else if (rackOf(other) !== rackOf(member)) return [other, member];
   }
-  if (first.size === state.members.length) return undefined;
+  return undefined;
+}
+
+function splitProblem([first, second]: readonly [TopologyMember, TopologyMember], remedy = ''): RequestError {
+  const found = `${second.name} and ${first.name} would be on one machine, but not in one rack`;
+  return new RequestError('NOT_SUPPORTED', `${found}: that machine could get two replicas of a key${remedy}`);
+}
+
+/** Says what the members' racks, or their machines, are too few for. Returns undefined if they are enough. */
+export function shortageOf(
+  state: TopologyState,
+  domainOf: DomainOf,
+): { readonly count: number; readonly dataCentre: string | undefined; readonly needs: string } | undefined {
   const staying = stayingOwners(state);
-  const racksIn = (centre?: string): number =>
-    new Set(staying.filter(({ dataCentre }) => centre === undefined || dataCentre === centre).map(rackOf)).size;
-  const tooFew = (needs: string, centre?: string): RequestError => {
-    const found = `there would be ${racksIn(centre)} machines or racks${centre === undefined ? '' : ` in ${centre}`}`;
-    return new RequestError('TOO_FEW_MEMBERS', `${found}, and ${needs}: add a machine first`);
-  };
+  const countIn = (centre?: string): number =>
+    new Set(staying.filter(({ dataCentre }) => centre === undefined || dataCentre === centre).map(domainOf)).size;
   for (const keyspace of state.keyspaces) {
     const copies = copiesOf(state, keyspace);
-    for (const [centre, count] of typeof copies === 'number'
-      ? [[undefined, copies] as const]
-      : Object.entries(copies)) {
-      if (count > racksIn(centre))
-        return tooFew(`each of the ${count} replicas of keyspace ${keyspace.name} needs its own`, centre);
+    const counts = typeof copies === 'number' ? [[undefined, copies] as const] : Object.entries(copies);
+    for (const [dataCentre, wanted] of counts) {
+      const needs = `each of the ${wanted} replicas of keyspace ${keyspace.name} needs its own`;
+      if (wanted > countIn(dataCentre)) return { count: countIn(dataCentre), dataCentre, needs };
     }
   }
-  return racksIn() < minRacks ? tooFew('one of them would have most voters') : undefined;
+  if (countIn() >= minRacks) return undefined;
+  return { count: countIn(), dataCentre: undefined, needs: 'one of them would have most voters' };
+}
+
+function rackProblem(state: TopologyState): RequestError | undefined {
+  const shortage = shortageOf(state, rackOf);
+  if (shortage === undefined) return undefined;
+  const { count, dataCentre, needs } = shortage;
+  const found = `there would be ${count} machines or racks${dataCentre === undefined ? '' : ` in ${dataCentre}`}`;
+  const where = shortageOf(state, machineOf) === undefined ? ' in another rack' : '';
+  return new RequestError('TOO_FEW_MEMBERS', `${found}, and ${needs}: add a machine${where} first`);
+}
+
+/** Returns why a machine with several members could get two copies of a key or most voters. Undefined if none can. */
+function machineProblem(state: TopologyState): RequestError | undefined {
+  if (countMachines(state.members) === state.members.length) return undefined;
+  const pair = splitPair(state.members);
+  return pair === undefined ? rackProblem(state) : splitProblem(pair);
 }
 
 /** Other clusters may change as they like: that of `kv start` is on one machine on purpose. */
-function guardsMachines(state: TopologyState): boolean {
-  return new Set(state.members.map(machineOf)).size < state.members.length && machineProblem(state) === undefined;
+export function guardsMachines(state: TopologyState): boolean {
+  return countMachines(state.members) < state.members.length && machineProblem(state) === undefined;
 }
 
 /** Returns how to tell machines apart. In a cluster that does not guard them, each member counts as a machine of its own. */
@@ -75,22 +106,27 @@ export function newMachineProblem(before: TopologyState, after: TopologyState): 
 }
 
 /**
- * The corrected clock is the median of the members' clocks, so one machine with half of the members could keep a wrong time.
- * @throws RequestError TOO_MANY_MEMBERS
+ * Returns the reason to refuse a member that has joined beside others, with the code NOT_SUPPORTED or TOO_FEW_MEMBERS. A cluster on one or
+ * two machines cannot keep three copies apart, so it refuses no such member.
  */
-export function checkClocks(before: TopologyState, after: TopologyState, newcomer: TopologyMember): void {
-  const there = after.members.filter((member) => machineOf(member) === machineOf(newcomer));
-  const grows = largestShare(after.members, machineOf) > largestShare(before.members, machineOf);
-  if (!grows || 2 * there.length < after.members.length || !guardsMachines(before)) return;
-  const found = `${machineOf(newcomer)} would have ${there.length} of ${after.members.length} nodes`;
-  throw new RequestError(
-    'TOO_MANY_MEMBERS',
-    `${found}, and its clock could outvote the others: add to another machine first`,
-  );
+export function newcomerProblem(after: TopologyState, newcomer: TopologyMember): RequestError | undefined {
+  const neighbours = neighboursOf(after.members, newcomer);
+  if (neighbours.length === 0 || countMachines(after.members) < minRacks) return undefined;
+  const present = splitPair(neighbours);
+  if (present !== undefined) {
+    const found = `${present[0].name} and ${present[1].name} are on ${machineOf(newcomer)}, but not in one rack`;
+    return new RequestError('NOT_SUPPORTED', `${found}: first follow the steps that kv status prints`);
+  }
+  const pair = splitPair([...neighbours, newcomer]);
+  return pair === undefined ? rackProblem(after) : splitProblem(pair, '. Name no rack and no data centre');
 }
 
-/** Returns a member whose rack a server at this address must share, if the cluster guards its machines. */
-export function neighbourOf(state: TopologyState, address: string): TopologyMember | undefined {
-  const machine = machineOf({ address });
-  return guardsMachines(state) ? state.members.find((member) => machineOf(member) === machine) : undefined;
+/**
+ * Returns the rack in which a member joins these neighbours. A single neighbour without a rack is a rack of its own, so no copy moves when
+ * it gets a rack that no other member has. Returns undefined if several neighbours have none.
+ */
+export function rackBeside({ members }: TopologyState, neighbours: readonly TopologyMember[]): string | undefined {
+  const [first] = neighbours;
+  if (first === undefined || first.rack !== undefined || neighbours.length > 1) return first?.rack;
+  return members.some(({ rack }) => rack === first.name) ? first.id : first.name;
 }

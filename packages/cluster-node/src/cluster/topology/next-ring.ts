@@ -6,6 +6,7 @@ import { RequestError } from '../../base/errors.ts';
 import type { Steps } from '../../base/time-slices.ts';
 import { fittedTo, placeCopies, withPlaced } from './automatic-placement.ts';
 import { centresOf, countCopies, maxCopiesOf } from './data-centres.ts';
+import { weightsOnRing } from './machine-weights.ts';
 import { copiesWanted, stayingOwners } from './places.ts';
 import { RingTopology } from './ring-topology.ts';
 import { isAutomatic, placedCentresOf, withCentres } from './spread.ts';
@@ -43,16 +44,16 @@ export function* ownersInSteps(
 ): Steps<readonly number[]> {
   const { members, owners, partitions, keyspaces } = state;
   const owning = new Set(owners);
-  const staying = stayingOwners(state, isReady);
+  const staying = onNewRing(state, stayingOwners(state, isReady));
   const fitted = fittedTo(staying, state);
   const copies = maxCopiesOf(keyspaces.map((keyspace) => placedCentresOf(fitted, keyspace) ?? keyspace.replicas));
-  const eligible = members.filter((member, index) => owning.has(index) || staying.includes(member));
+  const eligible = members.filter((member, index) => owning.has(index) || staying.some(({ id }) => id === member.id));
   const before = membersBefore.filter((_, index) => owning.has(index));
   const table = owners.map((owner) => before.indexOf(membersBefore[owner] as TopologyMember));
   // A leaving member keeps its partitions until there are enough others. A member that has joined may not have started
   // yet.
   const losesCopies = keyspaces.some((each) => copiesWanted(fitted, each) < copiesWanted(state, each));
-  const servers = losesCopies || staying.length < countCopies(copies) ? eligible : staying;
+  const servers = losesCopies || staying.length < countCopies(copies) ? onNewRing(state, eligible) : staying;
   const from = JSON.stringify([members.map(({ id }) => id), servers, copies, before, table]);
   if (last.from !== from) {
     const ring = yield* allocateInSteps({
@@ -66,6 +67,13 @@ export function* ownersInSteps(
   return last.owners;
 }
 
+/** Returns these members with the weights that they have on a ring of their own. */
+function onNewRing(state: TopologyState, servers: readonly TopologyMember[]): TopologyMember[] {
+  const chosen = new Set(servers);
+  const isChosen = (index: number): boolean => chosen.has(state.members[index] as TopologyMember);
+  return weightsOnRing(state, isChosen).filter((_, index) => isChosen(index));
+}
+
 /** Returns the owner of each partition, as an index into `members`. */
 export function ownerTable(ring: Ring, members: readonly TopologyMember[]): number[] {
   const indexes = new Map(members.map(({ id }, index) => [id, index]));
@@ -75,12 +83,19 @@ export function ownerTable(ring: Ring, members: readonly TopologyMember[]): numb
 /**
  * Returns the next epoch. It lists a range as moving if its copies are not where the new owner table puts them.
  * @param changed the fields that differ from `state`: the owner table, or the number of copies
+ * @param keepsWeights true if a member inherits the partitions of another one, and its weight with them
  */
 export function withRing(
   state: TopologyState,
   changed: Partial<TopologyState>,
+  keepsWeights = false,
 ): TopologyState & { readonly elastic: Elastic } {
-  const asked = { ...state, ...changed, epoch: state.epoch + 1 };
+  const given = { ...state, ...changed, epoch: state.epoch + 1 };
+  const owning = new Set(given.owners);
+  const members = keepsWeights
+    ? given.members
+    : weightsOnRing({ ...given, owners: state.owners }, (index) => owning.has(index));
+  const asked = { ...given, members };
   const next = fittedTo(ringMembersOf(asked), asked);
   const { elastic = emptyElastic } = next;
   const [topology, target] = [state, next].map(withoutMoves) as [RingTopology, RingTopology];
@@ -187,7 +202,7 @@ export function* growRing(
 ): Steps<Pick<TopologyState, 'owners' | 'keyspaces' | 'elastic'>> {
   const ring = ringMembersOf(state);
   const before = withoutWitnesses(ring).length;
-  const staying = stayingOwners(state, isReady);
+  const staying = onNewRing(state, stayingOwners(state, isReady));
   // A cluster with one or two servers has too few copies. Each new server adds one, up to three.
   // A witness counts only in a join. Otherwise any change of a weight would give it a replica that nobody asked for.
   const hasNewServer = staying.length > ring.length;

@@ -5,6 +5,7 @@
  * says that the removal put no writes at risk.
  */
 import type { TopologyMember, TopologyState } from '@kv/wire';
+import { weightOnReturn } from './machine-weights.ts';
 import { mayRejoin } from './places.ts';
 
 export const emptyHealing: NonNullable<TopologyState['healing']> = { maintenanceUntil: 0, removed: [] };
@@ -22,7 +23,8 @@ export function withRemoved(
   isAtRisk = (member: string): boolean => hasWritesAtRisk(state, member),
 ): TopologyState {
   const { healing = emptyHealing, awaited = [] } = state;
-  const removed = [...healing.removed, ...members.map(({ address: _, ...member }) => member)];
+  const returning = members.map((member) => ({ ...member, weight: weightOnReturn(state, member, members) }));
+  const removed = [...healing.removed, ...returning.map(({ address: _, ...member }) => member)];
   const isKept = (id: string): boolean =>
     !members.some((member) => member.id === id) &&
     (mayRejoin(state, id) || state.members.some((member) => member.id === id));

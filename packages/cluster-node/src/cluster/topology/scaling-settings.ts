@@ -22,9 +22,9 @@ export interface ScalingSettings {
 const prefix = 'autoscaler:';
 
 export function scalingSettingsOf(state: TopologyState): ScalingSettings {
-  const texts = settingTextsOf(state);
+  const texts = settingTextsOf(state, prefix);
   const valuesOf = (name: string): string[] =>
-    texts.flatMap((text) => (text.startsWith(`${prefix}${name}=`) ? [text.slice(text.indexOf('=') + 1)] : []));
+    texts.flatMap((text) => (text.startsWith(`${name}=`) ? [text.slice(text.indexOf('=') + 1)] : []));
   const [min, max] = valuesOf('bounds')[0]?.split('..').map(Number) ?? [];
   return {
     bounds: min === undefined || max === undefined ? undefined : { min, max },
@@ -57,7 +57,7 @@ function readStep(text: string, state: TopologyState): FloorStep | undefined {
 export function withScalingSettings(state: TopologyState, changed: Partial<ScalingSettings>): TopologyState {
   const { elastic = emptyElastic } = state;
   const { bounds, paused, automaticLeaves, floor, floorVersion } = { ...scalingSettingsOf(state), ...changed };
-  const room = roomForSettings(state);
+  const room = roomForSettings(state, prefix);
   const required = [
     ...(bounds === undefined ? [] : [`bounds=${bounds.min}..${bounds.max}`]),
     ...(paused ? ['paused=true'] : []),
@@ -69,7 +69,7 @@ export function withScalingSettings(state: TopologyState, changed: Partial<Scali
     throw new RequestError('NOT_SUPPORTED', `${found}: drop a keyspace`);
   }
   const steps = floor.map((step) => `floor=${step.members},${Math.ceil(step.untilMs)},${tagOf(step.dataCentre)}`);
-  const texts = [...required, ...steps].slice(0, room).map((text) => prefix + text);
-  if (texts.join() === settingTextsOf(state).join()) return state;
-  return { ...state, elastic: withSettingTexts(elastic, texts) };
+  const texts = [...required, ...steps].slice(0, room);
+  if (texts.join() === settingTextsOf(state, prefix).join()) return state;
+  return { ...state, elastic: withSettingTexts(elastic, prefix, texts) };
 }

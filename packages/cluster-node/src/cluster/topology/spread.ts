@@ -104,17 +104,22 @@ export function withSpreadOf(source: Elastic, elastic: Elastic): Elastic {
   return { ...elastic, spread: source.spread };
 }
 
-export function settingTextsOf(state: WithElastic): string[] {
-  return entriesOf(state).flatMap((entry) => (isSetting(entry) ? entry.dataCentre : []));
+/** Returns the settings whose texts begin with the prefix, without it. Each module that has settings has a prefix of its own. */
+export function settingTextsOf(state: WithElastic, prefix: string): string[] {
+  return entriesOf(state).flatMap((entry) => (hasPrefix(entry, prefix) ? entry.dataCentre.slice(prefix.length) : []));
 }
 
-/** Returns how many settings fit beside the counts. */
-export function roomForSettings(state: WithElastic): number {
-  return maxNamedCentres - entriesOf(state).filter((entry) => !isSetting(entry)).length;
+/** Returns how many settings with this prefix fit beside the other entries. */
+export function roomForSettings(state: WithElastic, prefix: string): number {
+  return maxNamedCentres - entriesOf(state).filter((entry) => !hasPrefix(entry, prefix)).length;
 }
 
-/** Replaces all settings. @param texts at most 64 bytes each */
-export function withSettingTexts(elastic: Elastic, texts: readonly string[]): Elastic {
-  const settings = texts.map((text) => ({ keyspaceId: noKeyspace, dataCentre: text, copies: 0 }));
-  return { ...elastic, spread: [...elastic.spread.filter((entry) => !isSetting(entry)), ...settings] };
+/** Replaces the settings with this prefix. @param texts with the prefix at most 64 bytes each */
+export function withSettingTexts(elastic: Elastic, prefix: string, texts: readonly string[]): Elastic {
+  const settings = texts.map((text) => ({ keyspaceId: noKeyspace, dataCentre: prefix + text, copies: 0 }));
+  return { ...elastic, spread: [...elastic.spread.filter((entry) => !hasPrefix(entry, prefix)), ...settings] };
+}
+
+function hasPrefix(entry: DataCentreCopies, prefix: string): boolean {
+  return isSetting(entry) && entry.dataCentre.startsWith(prefix);
 }

@@ -4,7 +4,7 @@
  */
 import type { TopologyMember, TopologyState } from '@kv/wire';
 import type { StateOf } from '../../base/member-state.ts';
-import { dataCentreOf, largestShare, lowestBy, rackOf } from './failure-domains.ts';
+import { dataCentreOf, largestShare, lowestBy, machineOf, rackOf } from './failure-domains.ts';
 import { emptyElastic } from './next-ring.ts';
 import { stayingOwners } from './places.ts';
 
@@ -96,7 +96,7 @@ function spreadOut(
 
 /** Lower is better. The numbers are compared in order. */
 function weaknessOf(voters: readonly TopologyMember[]): number[] {
-  const withMajority = domains.filter((domainOf) => 2 * largestShare(voters, domainOf) > voters.length);
+  const withMajority = [...domains, machineOf].filter((domainOf) => 2 * largestShare(voters, domainOf) > voters.length);
   const crowding = domains.map((_, level) =>
     voters.reduce((sum, one) => sum + (neighbours(one, voters)[level] ?? 0), 0),
   );

@@ -11,7 +11,7 @@ import { serversFor } from '../../cluster/topology/automatic-placement.ts';
 import { centresOf } from '../../cluster/topology/data-centres.ts';
 import { memberOf } from '../../cluster/topology/first-topology.ts';
 import { withKeepers } from '../../cluster/topology/journal-keepers.ts';
-import { checkClocks, neighbourOf, newMachineProblem } from '../../cluster/topology/machines.ts';
+import { neighboursOf, newcomerProblem, newMachineProblem, rackBeside } from '../../cluster/topology/machines.ts';
 import { checkMoveCount, checkUp, mustCountMoves } from '../../cluster/topology/move-checks.ts';
 import { emptyElastic, growRing, ownersInSteps, withRing } from '../../cluster/topology/next-ring.ts';
 import { copiesWanted, countSharing, isLeaving, stayingOwners } from '../../cluster/topology/places.ts';
@@ -21,6 +21,7 @@ import { mostPartitions } from '../split/split.ts';
 import { checkFewerWanted, withLeaveMarked } from './automatic-leaves.ts';
 import { withoutCentres } from './centre-removal.ts';
 import { type CentreNaming, hasCentre, readyFor, usualCentre, withCentreNamed } from './centre-changes.ts';
+import { withNewMember } from './join-beside.ts';
 import { addressTaken, checkCanJoin } from './join-checks.ts';
 import {
   adviceOnLostCentre,
@@ -43,7 +44,7 @@ export type MemberChange =
       readonly kind: 'join';
       /**
        * A missing name, weight, rack or data centre is taken from the member that the server replaces. Without such a
-       * member, the server gets the next free name and the weight 1.
+       * member, the server gets the next free name and the weight 1. Beside other members it gets their rack, and a part of their weight.
        */
       readonly member: Omit<MemberConfig, 'name'> & { readonly name?: string | undefined };
       /** The name of a permanently failed member, whose share the new one inherits. Healing may have removed it already. */
@@ -97,7 +98,12 @@ export function* changeMembersInSteps(
   stateOf: StateOf,
 ): Steps<TopologyState> {
   const change = asked.kind === 'join' ? afterHealing(state, asked) : asked;
-  const changed = yield* changedBy(state, change, stateOf);
+  // A server that returns still has the weight of its whole machine in its options.
+  const namesWeight = asked.kind === 'join' && asked.member.weight !== undefined && asked.formerly === undefined;
+  const changed =
+    change.kind === 'join'
+      ? yield* joined(...asFormerMember(state, change), namesWeight, stateOf)
+      : yield* changedBy(state, change, stateOf);
   if (change.kind === 'join' && change.instead === undefined) checkShareLeft(state, changed);
   // A member that asks to join again only changes its address.
   const isKnown = change.kind === 'join' && state.members.some(({ id }) => id === change.member.id);
@@ -118,10 +124,8 @@ function* countMoves(changed: TopologyState, change: MemberChange): Steps<void> 
   checkMoveCount(planned.elastic?.moving.length ?? 0, isRepair ? 'repair' : 'planned');
 }
 
-function* changedBy(state: TopologyState, change: MemberChange, stateOf: StateOf): Steps<TopologyState> {
+function* changedBy(state: TopologyState, change: Exclude<MemberChange, Join>, stateOf: StateOf): Steps<TopologyState> {
   switch (change.kind) {
-    case 'join':
-      return yield* joined(...asFormerMember(state, change), stateOf);
     case 'leave':
       return leaving(state, memberNamed(state, change.name), change.automatic === true, stateOf);
     case 'weigh':
@@ -160,7 +164,7 @@ type Join = MemberChange & { kind: 'join' };
 function afterHealing(state: TopologyState, change: Join): Join {
   const gone = change.instead === undefined ? undefined : removedByHealing(state, change.instead);
   if (gone === undefined) return change;
-  const place = neighbourOf(state, change.member.address) ?? gone;
+  const [place = gone] = neighboursOf(state.members, change.member);
   const { name = gone.name, weight = gone.weight, rack = place.rack } = change.member;
   const dataCentre = centreOnReturn(state, change.member, place);
   return { ...change, instead: undefined, member: { ...change.member, name, weight, rack, dataCentre } };
@@ -194,17 +198,19 @@ function asFormerMember(state: TopologyState, change: Join): [TopologyState, Joi
 function* joined(
   state: TopologyState,
   { member: given, instead, ...options }: Join,
+  namesWeight: boolean,
   stateOf: StateOf,
 ): Steps<TopologyState> {
   const { members } = state;
   // A replacement must be in the data centre of the member whose copies it gets.
   const { dataCentre, rack, weight } = members.find(({ name }) => name === instead) ?? {};
-  const neighbour = neighbourOf(state, given.address);
+  const neighbours = neighboursOf(members, given).filter(({ name }) => name !== instead);
+  const [neighbour] = neighbours;
   const member = memberOf({
     ...given,
     name: given.name ?? instead ?? nextName(members),
     weight: given.weight ?? weight,
-    rack: given.rack ?? neighbour?.rack ?? rack,
+    rack: given.rack ?? rackBeside(state, neighbours) ?? rack,
     dataCentre: given.dataCentre ?? neighbour?.dataCentre ?? dataCentre ?? usualCentre(state),
   });
   const known = members.find(({ id }) => id === member.id);
@@ -217,13 +223,16 @@ function* joined(
   // A server that returns or replaces another one takes no copies to a new place.
   const isNew = instead === undefined && options.formerly === undefined;
   const { elastic = emptyElastic, ...ready } = isNew ? readyFor(member, state) : state;
-  const next = { ...ready, elastic, members: [...ready.members, member] };
-  checkClocks(state, { ...next, members: [...members.filter(({ name }) => name !== instead), member] }, member);
-  if (instead === undefined) return { ...next, epoch: state.epoch + 1 };
-  return yield* withoutDead(next, [deadNamed(state, instead, stateOf)], options, stateOf, {
-    heir: member.id,
-    by: 'replacement',
-  });
+  const weighs = instead !== undefined ? 'inherited' : namesWeight ? 'own' : 'divided';
+  const next = withNewMember({ ...ready, elastic }, member, neighbours, weighs);
+  const heir = { heir: member.id, by: 'replacement' } as const;
+  const after =
+    instead === undefined
+      ? { ...next, epoch: state.epoch + 1 }
+      : yield* withoutDead(next, [deadNamed(state, instead, stateOf)], options, stateOf, heir);
+  const problem = newcomerProblem(after, member);
+  if (problem !== undefined) throw problem;
+  return after;
 }
 
 /** Each member needs a partition of its own. */

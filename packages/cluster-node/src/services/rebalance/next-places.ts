@@ -86,8 +86,14 @@ function beginStep(places: Places, situation: Situation): Places {
     step: { ...step, phase: 'copying', since: epoch },
   });
   const fill = (): Places => {
-    const able = missing.filter((receiver) => hasSources(receiver, owners, situation, (member) => !isAway(member)));
-    const to = able.find((receiver) => rackMatesOf(receiver).length === 0) ?? able[0];
+    const canBegin = (receiver: number): boolean =>
+      hasSources(receiver, owners, situation, (member) => !isAway(member));
+    const isApart = (receiver: number): boolean => rackMatesOf(receiver).length === 0;
+    const able = missing.filter(canBegin);
+    // A receiver in another rack may only be busy with other ranges. Then this range waits for it.
+    const isComing = (receiver: number): boolean =>
+      !owners.includes(receiver) && !isAway(receiver) && situation.lacksRoom?.(receiver) !== true && canBegin(receiver);
+    const to = able.find(isApart) ?? (goal.filter(isApart).some(isComing) ? undefined : able[0]);
     return to === undefined ? places : begin({ kind: 'fill', to });
   };
   if (missing.length > 0 && owners.includes(vacant)) return fill();

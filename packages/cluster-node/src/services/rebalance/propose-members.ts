@@ -11,7 +11,8 @@ import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import type { Room } from '../room/room.ts';
 import { describeCentreRemoval } from './centre-removal.ts';
 import { withMoment } from './data-loss.ts';
-import { changeMembersInSteps, type MemberChange } from './member-change.ts';
+import { checkUpgraded } from './join-beside.ts';
+import type { changeMembersInSteps, MemberChange } from './member-change.ts';
 import { answers } from './removal.ts';
 
 export interface ProposeMembersParts extends Uses<'clock' | 'log' | 'ready' | 'slices'> {
@@ -19,8 +20,10 @@ export interface ProposeMembersParts extends Uses<'clock' | 'log' | 'ready' | 's
   readonly agree: TopologyChanger['agree'];
   readonly changer: TopologyChanger;
   readonly dataCentres: { completeWithout(lost: readonly string[]): number | undefined };
+  readonly handshake: { lastReleaseOf(member: string): number | undefined };
   readonly room: Room;
   readonly stateOf: StateOf;
+  readonly strategies: { readonly changeMembers: typeof changeMembersInSteps };
   readonly topology: () => PlacedTopology;
 }
 
@@ -91,12 +94,14 @@ export function topologyAfter(
 
 /** Like `changeMembersInSteps`, but a refusal DATA_LOSS also says how far the data centres that answer are complete. */
 function* changedInSteps(
-  { dataCentres, stateOf }: ProposeMembersParts,
+  { dataCentres, handshake, stateOf, strategies }: ProposeMembersParts,
   state: TopologyState,
   change: MemberChange,
 ): Steps<TopologyState> {
+  const isNew = change.kind === 'join' && change.instead === undefined && change.formerly === undefined;
+  if (isNew) checkUpgraded(state, change.member, (member) => handshake.lastReleaseOf(member));
   try {
-    return yield* changeMembersInSteps(state, change, stateOf);
+    return yield* strategies.changeMembers(state, change, stateOf);
   } catch (error) {
     const down = state.members.flatMap(({ id }) => (answers(stateOf(id)) ? [] : [id]));
     throw withMoment(error, dataCentres.completeWithout(down));

@@ -128,7 +128,7 @@ export function* withoutDead(
     heir === undefined
       ? yield* ringWithout(planned, dead, isAlive)
       : state.owners.map((owner) => (dead.includes(owner) ? to : owner));
-  const next = withRing(state, { ...planned, owners: ring });
+  const next = withRing(state, { ...planned, owners: ring }, heir !== undefined);
   const ranges = next.elastic.moving.map((range) => ({ range, left: leftOf(range, dead) }));
   if (!acceptDataLoss) {
     const lost = ranges.flatMap(({ range, left }) => (losesNothing(range, left) ? [] : [range]));

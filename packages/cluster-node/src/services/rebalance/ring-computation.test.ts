@@ -5,6 +5,7 @@ import { TimeSlices } from '../../base/time-slices.ts';
 import { firstTopology } from '../../cluster/topology/first-topology.ts';
 import { RingTopology } from '../../cluster/topology/ring-topology.ts';
 import { VirtualTime } from '../../testing/virtual-time.ts';
+import { changeMembersInSteps } from './member-change.ts';
 import { MovePlans } from './move-plans.ts';
 import { proposeMembers } from './propose-members.ts';
 
@@ -28,6 +29,7 @@ async function turnsFor(ask: (parts: PlanParts) => Promise<unknown>, stateOfSeco
   const ready = (): boolean => true;
   const parts = {
     room: { isKnown: false },
+    strategies: { changeMembers: changeMembersInSteps },
     ...{ self: idOf(1), clock, ready, slices: new TimeSlices({ clock, ready, timers }) },
     topology: () => topology,
     addresses: { applyTo: (state: object) => state },

@@ -1,0 +1,59 @@
+/** Places a member that joins on the machine of other members: in their rack, and with a part of their weight. */
+import type { Elastic, TopologyMember, TopologyState } from '@kv/wire';
+import { RequestError } from '../../base/errors.ts';
+import { memberOf } from '../../cluster/topology/first-topology.ts';
+import { dividesWeights, sharersOf, withDivision } from '../../cluster/topology/machine-weights.ts';
+import { neighboursOf } from '../../cluster/topology/machines.ts';
+
+type ElasticState = TopologyState & { readonly elastic: Elastic };
+
+/** The first release whose members divide the weight of a machine. */
+const dividingRelease = 11;
+
+/**
+ * Adds the member. If its only neighbour has no rack, that neighbour gets the rack of the new member.
+ * @param weighs `divided`: it shares the weight of its machine; `own`: an operator has named its weight; `inherited`: it replaces a member
+ */
+export function withNewMember(
+  state: ElasticState,
+  member: TopologyMember,
+  neighbours: readonly TopologyMember[],
+  weighs: 'divided' | 'own' | 'inherited',
+): ElasticState {
+  const { rack } = member;
+  const isNewRack = neighbours.length === 1 && state.members.every((each) => each.rack !== rack);
+  const placed = (each: TopologyMember): TopologyMember =>
+    isNewRack && each.rack === undefined && each.id === neighbours[0]?.id ? memberOf({ ...each, rack }) : each;
+  const others = state.members.map(placed);
+  const next = { ...state, members: [...others, member] };
+  if (neighbours.length === 0 || rack === undefined || !dividesWeights(state)) return next;
+  const elastic = withDivision(next, weighs === 'own' ? member.id : undefined);
+  const sharers = weighs === 'divided' ? sharersOf({ ...state, members: others, elastic }, member) : [];
+  if (sharers.length === 0) return { ...next, elastic };
+  // The next ring scales the weights of the machine down, and keeps their ratio.
+  const weight = sharers.reduce((sum, each) => sum + each.weight, 0) / sharers.length;
+  return { ...next, elastic, members: [...others, { ...member, weight }] };
+}
+
+/**
+ * An older leader would not divide the weight, and an older member would count the machine's clock several times.
+ * @param releaseOf returns undefined for a member that has not said hello
+ * @throws RequestError MEMBERS_TOO_OLD
+ */
+export function checkUpgraded(
+  state: TopologyState,
+  joiner: Pick<TopologyMember, 'id' | 'address'>,
+  releaseOf: (member: string) => number | undefined,
+): void {
+  const { members } = state;
+  const isKnown = members.some(({ id }) => id === joiner.id);
+  if (isKnown || neighboursOf(members, joiner).length === 0 || !dividesWeights(state)) return;
+  const older = members.find(({ id }) => (releaseOf(id) ?? dividingRelease) < dividingRelease);
+  if (older !== undefined) throw new RequestError('MEMBERS_TOO_OLD', describeEarlyJoin(older.name));
+}
+
+/** @param older the name of a member that has not been upgraded */
+export function describeEarlyJoin(older: string): string {
+  const found = `this server has a node already, and ${older} runs a release before 0.${dividingRelease}.0`;
+  return `${found}, which could give the server two replicas of a key: upgrade all nodes first`;
+}
