@@ -150,7 +150,7 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: '{{ $labels.instance }} lacks CPU time: send fewer requests, or add cores or servers'
+          summary: '{{ $labels.instance }} lacks CPU time: send fewer requests, or add nodes as kv status advises'
           runbook: docs/operations/monitoring.md#overload
       - alert: KvEventLoopLate
         expr: nodejs_eventloop_lag_p99_seconds{job="kv"} > 0.2

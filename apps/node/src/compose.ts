@@ -8,7 +8,7 @@ import { serverDiskPorts } from '@kv/member-host/disk';
 import { KeptLog } from './backups/kept-log.ts';
 import { LastBackup } from './backups/last-backup.ts';
 import { StorageCopy } from './backups/storage-copy.ts';
-import { measureProcess } from './base/measure-process.ts';
+import { measureProcess, usableCores } from './base/measure-process.ts';
 import { StartError } from './base/start-error.ts';
 import { checkStorage } from './bootstrap/check-storage.ts';
 import type { Founder } from './bootstrap/founder.ts';
@@ -296,6 +296,7 @@ class Node implements RunningNode {
       },
       release: readRelease(),
       measureProcess,
+      cores: usableCores(),
       autoscaler: scalingPorts(config),
       // If the write fails, the member learns the id again at its next start.
       storeFounding: (learned: string) => void this.#founder.learned(learned).catch(() => undefined),

@@ -29,4 +29,5 @@ export { findProblems, type HealthStatus } from './health.ts';
 export { describeOutlook, describePlan } from './outlook.ts';
 export { type JsonAnswer, type JsonRequest, requestJson, requestText } from './request-json.ts';
 export { describeScaling } from './scaling.ts';
+export { type CrowdedServers, describeCrowdedServers, describeIdleCores, type IdleCores } from './servers.ts';
 export { describeBytes, describeSeconds } from './units.ts';

@@ -85,7 +85,7 @@ it.each([
 ])('one line names the overloaded members %j, and says what to do', (names, who) => {
   const members = ['a', 'b', 'c'].map((name) => ({ name, health: names.includes(name) ? { overloaded: true } : {} }));
   expect(describeOutlook({ members }, undefined)).toEqual([
-    `${who} overloaded: requests wait for CPU time; send fewer, or add cores or servers`,
+    `${who} overloaded: requests wait for CPU time; send fewer, or add servers`,
   ]);
 });
 
@@ -122,4 +122,28 @@ it('describeOutlook names kv top if a hot key overloads a member', () => {
   expect(describeOutlook({ members }, undefined)).toEqual([
     'a is overloaded, and one key or hash tag gets many of the requests: kv top shows it',
   ]);
+});
+
+it('describeOutlook names the idle cores of an overloaded node, unless one key causes the load', () => {
+  const idleCores = ['a', 'b'].map((host) => ({ host, cores: 16, nodes: [`${host}1`], advised: 8 }));
+  const linesFor = (health: object) => describeOutlook({ idleCores, members: [{ name: 'a1', health }] }, still);
+  expect(linesFor({ overloaded: true })).toEqual([
+    'a1 is overloaded: requests wait for CPU time; send fewer, or add nodes',
+    'server a has 16 cores, and its node serves on one. To use more: kv invite a --per-machine 8',
+  ]);
+  expect(linesFor({ overloaded: true, hotKey: true })).toHaveLength(1);
+  expect(linesFor({})).toEqual([]);
+});
+
+it('describeOutlook says what mends a server with two replicas', () => {
+  const linesFor = (leave: string[], tooFew?: true) => {
+    const server = { data: true, availability: false, voters: true, crowded: [{ host: 'a', nodes: 2, leave }], tooFew };
+    return describeOutlook({ canLose: { data: 2, availability: 1, server } }, still).slice(1);
+  };
+  expect(linesFor(['a2'])).toEqual([
+    'if a server fails, requests that need a majority of all replicas may fail',
+    'server a has two replicas of some keys. To mend that under load: kv leave a2 && kv plan --wait. Then, to use its cores again: kv invite a --per-machine 2',
+  ]);
+  expect(linesFor([], true)[1]).toMatch(/too few servers. Add one: kv invite --new HOST$/);
+  expect(linesFor([])[1]).toMatch(/until the replicas have moved$/);
 });

@@ -3,12 +3,14 @@ import type { ClusterActivity, MemberActivity } from './activity.ts';
 import { type BrokenLink, describeBrokenLinks } from './broken-links.ts';
 import { type DataCentreStatus, describeDataCentre, describeDueSteps, describeLastCentre } from './data-centres.ts';
 import { describeHandBack, type HandBack } from './hand-backs.ts';
+import { type CrowdedServers, describeCrowdedServers, describeIdleCores, type IdleCores } from './servers.ts';
 import { describeBytes, describeSeconds } from './units.ts';
 
 interface Losable {
   readonly data: number;
   readonly availability: number;
   readonly reads?: number;
+  readonly server?: LosableDomain & CrowdedServers;
   readonly rack?: LosableDomain;
   readonly dataCentre?: LosableDomain;
   readonly unspread?: readonly { readonly keyspace: string; readonly replicas: string }[];
@@ -53,6 +55,7 @@ export function describeOutlook(status: unknown, plan: unknown, activity?: unkno
     healing,
     healingOff,
     handBacks = [],
+    idleCores,
     members = [],
     keyspaces = [],
   } = (status ?? {}) as {
@@ -62,17 +65,20 @@ export function describeOutlook(status: unknown, plan: unknown, activity?: unkno
     readonly healing?: Healing;
     readonly healingOff?: string;
     readonly handBacks?: readonly HandBack[];
+    readonly idleCores?: readonly IdleCores[];
     readonly members?: readonly Member[];
     readonly keyspaces?: readonly { readonly writeLevel?: string }[];
   };
   return [
     ...members.flatMap(describeHealth),
     ...describeBrokenLinks(brokenLinks),
-    ...describeOverload(members),
+    ...describeOverload(members, idleCores),
     ...((activity as Partial<ClusterActivity> | undefined)?.members ?? []).flatMap(describeCatchingUp),
     ...dataCentres.map(describeDataCentre),
     ...(canLose === undefined ? [] : [describeLosable(canLose, brokenLinks.length > 0)]),
-    ...(canLose?.rack === undefined ? [] : [describeDomain('rack', canLose.rack)]),
+    ...(canLose?.server === undefined ? [] : [describeDomain('server', canLose.server)]),
+    ...describeCrowdedServers(canLose?.server),
+    ...(canLose?.rack === undefined || canLose.server !== undefined ? [] : [describeDomain('rack', canLose.rack)]),
     ...(canLose?.dataCentre === undefined ? [] : [describeDomain('data centre', canLose.dataCentre)]),
     ...describeUnspread(canLose?.unspread ?? [], members),
     ...describeDueSteps(dataCentres, canLose?.unspread?.map(({ keyspace }) => keyspace) ?? []),
@@ -91,13 +97,17 @@ function describeHealth({ name, state, health: { reason, slow } = {} }: Member):
   return slow ? [`${name} has a slow disk, so requests prefer the others`] : [];
 }
 
-function describeOverload(members: readonly Member[]): string[] {
+function describeOverload(members: readonly Member[], idleCores: readonly IdleCores[] | undefined): string[] {
   const names = members.filter(({ health }) => health?.overloaded).map(({ name }) => name);
   if (names.length === 0) return [];
   const who = `${names.join(', ')} ${names.length === 1 ? 'is' : 'are'}`;
   if (members.some(({ health }) => health?.hotKey))
     return [`${who} overloaded, and one key or hash tag gets many of the requests: kv top shows it`];
-  return [`${who} overloaded: requests wait for CPU time; send fewer, or add cores or servers`];
+  const idle = describeIdleCores(idleCores, names);
+  return [
+    `${who} overloaded: requests wait for CPU time; send fewer, or add ${idle.length > 0 ? 'nodes' : 'servers'}`,
+    ...idle,
+  ];
 }
 
 function describeCatchingUp(member: MemberActivity): string[] {

@@ -41,3 +41,13 @@ it('gives no time for a hold without an end, and says nothing for an empty decis
   ]);
   expect(describe({ decision: { members: 3 } })).toEqual([]);
 });
+
+it('describeScaling names idle cores only when it advises growth and does not act', () => {
+  const idleCores = [{ host: 'a', cores: 8, nodes: ['a1', 'a2'], advised: 4 }];
+  const linesFor = (members: number, acts: boolean) =>
+    describeScaling({ members: 3, decision: { members, acts } }, String, idleCores);
+  expect(linesFor(5, false)).toEqual([
+    'server a has 8 cores, and its nodes serve on 2. To use more: kv invite a --per-machine 4',
+  ]);
+  expect([...linesFor(3, false), ...linesFor(5, true)]).toEqual([]);
+});

@@ -1,10 +1,13 @@
 /** Puts the state of the autoscaler into words, for `kv autoscaler` and the dashboard. */
+import { describeIdleCores, type IdleCores } from './servers.ts';
 import { describeSeconds } from './units.ts';
 
 /** The part of `scaling` in a node's status that explains the decision. */
 export interface ScalingDetails {
+  readonly members?: number;
   readonly decision?:
     | {
+        readonly acts?: boolean;
         readonly members: number;
         readonly needed?: number | undefined;
         readonly racks?: readonly string[] | undefined;
@@ -21,15 +24,19 @@ export interface ScalingDetails {
 /**
  * Returns sentences without capitals and full stops, the most urgent first.
  * @param describeTime names the moment that is so many milliseconds ahead
+ * @param idleCores from a node's status
  */
 export function describeScaling(
-  { decision, bounds, automaticLeaves = [] }: ScalingDetails,
+  { members = Infinity, decision, bounds, automaticLeaves = [] }: ScalingDetails,
   describeTime: (inMs: number) => string,
+  idleCores: readonly IdleCores[] = [],
 ): string[] {
   const { needed, racks = [], hold, growth } = decision ?? {};
   const lines = automaticLeaves.map((name) => `${name} is leaving, and stays if the load returns`);
   if (racks.length > 0) lines.unshift(`the load needs a server in the rack ${racks.join(', and one in ')}`);
   if (needed !== undefined) lines.unshift(`the cluster needs ${needed} nodes, but may not have so many`);
+  // An autoscaler that acts adds servers, and `kv scale` cannot work with several nodes on one.
+  if (decision?.acts === false && (needed ?? decision.members) > members) lines.push(...describeIdleCores(idleCores));
   if (hold !== undefined) {
     const until = hold.forMs === undefined ? '' : ` for ${about(hold.forMs)}, until ${describeTime(hold.forMs)}`;
     const advice = hold.by === 'floor' ? '; if that load will not return, run kv autoscaler forget' : '';

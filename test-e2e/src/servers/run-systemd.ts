@@ -1,4 +1,7 @@
-/** An operator follows docs/operations/systemd.md on three servers: once from the beginning, and once from the last release. */
+/**
+ * An operator follows docs/operations/systemd.md on three servers: once from the beginning, and once from the last release. Then the
+ * operator follows docs/operations/all-cores.md.
+ */
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { until, write } from '../kubernetes/cluster/processes.ts';
@@ -20,6 +23,25 @@ RemainAfterExit=yes
 ExecStart=sh -c 'until [ -s /run/disk ]; do sleep 0.2; done; grep works /run/disk'
 `;
 
+/** Reads and writes 100 strong keys in rounds, until `/run/enough` exists. A call that fails ends it. */
+const load = `import { existsSync } from 'node:fs';
+import { setTimeout } from 'node:timers/promises';
+import { connect, fromEnv } from 'kv';
+const [KV_CA, KV_CLIENT_CERTIFICATE, KV_CLIENT_KEY] = ['ca.pem', 'admin.pem', 'admin.key'].map((file) => '/shared/kv-cluster/' + file);
+const client = await connect(fromEnv({ KV_URL: 'kvs://${addresses.join()}', KV_CA, KV_CLIENT_CERTIFICATE, KV_CLIENT_KEY }));
+const orders = client.keyspace('orders');
+let calls = 0;
+do {
+  for (let key = 0; key < 100; key += 1, calls += 2) {
+    await orders.set('order-' + key, calls);
+    if ((await orders.get('order-' + key)) !== calls) throw new Error('a write is lost');
+    await setTimeout(50);
+  }
+} while (!existsSync('/run/enough'));
+console.log(calls + ' calls, and none failed');
+await client.close();
+`;
+
 export async function runSystemd(site: Site, suite: string): Promise<void> {
   say(`Debian ${suite} and the package are prepared`);
   const system = await debianLayer(site.downloads, 'server', suite);
@@ -27,7 +49,8 @@ export async function runSystemd(site: Site, suite: string): Promise<void> {
   await unpackRelease(lastRelease.version, site.shared);
   await write(join(site.shared, 'released.service'), await releasedFile('deploy/systemd/kv.service'));
   await write(join(site.shared, 'disk.service'), diskUnit);
-  for (const story of [fromBeginning, fromLastRelease]) {
+  await write(join(site.shared, 'load.mjs'), load);
+  for (const story of [toThreeNodesEach, fromBeginning, fromLastRelease]) {
     const servers: Machine[] = [];
     for (const address of addresses) {
       const server = await site.boot({ address, layers, init: 'systemd' });
@@ -36,9 +59,56 @@ export async function runSystemd(site: Site, suite: string): Promise<void> {
       await server.type('cp disk.service /etc/systemd/system; echo works > /run/disk');
       servers.push(server);
     }
+    await servers[0]?.type('rm -rf kv-cluster');
     await story(servers as unknown as Servers);
     await site.switchOff();
   }
+}
+
+async function toThreeNodesEach(servers: Servers): Promise<void> {
+  const [first, second, third] = servers;
+  say('three servers with one node each get three nodes each, under load');
+  await first.type(`kv init ${addresses.join(' ')}`);
+  for (const [index, server] of servers.entries()) await server.type(enableService(index));
+  await untilServing(servers);
+  await first.type('kv put order kept; kv keyspace create orders --mode strong');
+  await third.type(`cp load.mjs ${installed}; systemd-run --unit=load --remain-after-exit node ${installed}/load.mjs`);
+  for (const server of servers) {
+    const steps = await first.type(
+      blockOf('all-cores', 'kv invite').replace(/10\S+ --per-machine \d+/, `${server.address} --per-machine 3`),
+    );
+    await server.type(`cd kv-cluster\n${linesOf(steps, /^(sudo|printf) .*/gm)}`);
+    await first.type(linesOf(steps, /^kv .*/gm));
+    assert.match(await server.type('systemctl show -P Environment kv'), /KV_NODES_ON_MACHINE=3/);
+  }
+
+  say('each server gets new certificates');
+  for (const server of servers) {
+    const certificates = 'sha256sum /var/lib/kv*/.data/security/certificate.pem';
+    const before = (await server.type(certificates)).trim().split('\n');
+    await server.type(`cd kv-cluster\n${linesOf(await first.type(`kv invite ${server.address}`), /^sudo .*/gm)}`);
+    for (const port of [7400, 7401, 7402])
+      await first.type(`kv ready ${server.address}:${port} --caught-up --healthy --wait 4m`);
+    const after = await server.type(certificates);
+    assert.deepEqual([before.length, before.filter((line) => after.includes(line))], [3, []]);
+  }
+  await third.type(
+    'touch /run/enough; until [ "$(systemctl show -P SubState load)" != running ]; do sleep 0.2; done; journalctl --sync',
+  );
+  const report = await third.type('journalctl --unit load --output cat');
+  assert.match(report, /^\d+ calls, and none failed$/m);
+  say(linesOf(report, /^\d+ calls.*/gm));
+  assert.match(await first.type('kv status --check'), /^any rack can fail, and requests still succeed$/m);
+
+  say('one server is lost, and all strong keys can still be read and written');
+  await second[Symbol.asyncDispose]();
+  assert.match(await third.type(`node ${installed}/load.mjs`), /^\d+ calls, and none failed$/m);
+  await first.type('kv keyspace create later');
+}
+
+/** Returns the lines of a command's output that match. */
+function linesOf(printed: string, pattern: RegExp): string {
+  return (printed.match(pattern) ?? assert.fail(`no line matches ${pattern}:\n${printed}`)).join('\n');
 }
 
 async function fromBeginning(servers: Servers): Promise<void> {
@@ -95,7 +165,7 @@ async function fromLastRelease(servers: Servers): Promise<void> {
   const [useEarlier, usePresent] = [use(`${release}/kv.mjs`), use('dist/cli/kv.cjs')];
   say(`release ${lastRelease.version} runs with its unit; the second server has a disk where that unit keeps the data`);
   for (const server of servers) await server.type(`cp -r ${release} ${installed}; ${useEarlier}`);
-  await first.type(`rm -r kv-cluster; kv init ${addresses.join(' ')}`);
+  await first.type(`kv init ${addresses.join(' ')}`);
   await second.type(mountDisk('/var/lib/private/kv'));
   for (const [index, server] of servers.entries()) {
     await server.type(

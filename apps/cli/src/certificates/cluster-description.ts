@@ -14,6 +14,12 @@ export interface Cluster {
   readonly joined?: readonly MemberConfig[];
   /** Ids of the joined servers that were invited in place of a member, each with the name of that member. */
   readonly replacing?: Readonly<Record<string, string>>;
+  /** Ids of the members of `topology` that are known to have left. */
+  readonly left?: readonly string[] | undefined;
+  /** True once a node was invited beside another one, if `kv init` put one on each server. */
+  readonly hasNeighbours?: true | undefined;
+  /** The names of the nodes of such a cluster that run as `kv@NAME`. */
+  readonly instances?: readonly string[] | undefined;
 }
 
 /** Reads a `cluster.json` of `kv init`. Returns undefined for any other file. */
@@ -24,8 +30,11 @@ export function readCluster(path: string): Cluster | undefined {
       alsoNamed = [],
       joined = [],
       replacing = {},
+      left,
+      hasNeighbours,
+      instances,
     } = JSON.parse(readSavedText(path)) as Partial<Cluster>;
-    return topology && { topology, alsoNamed, joined, replacing };
+    return topology && { topology, alsoNamed, joined, replacing, left, hasNeighbours, instances };
   } catch {
     return undefined;
   }
@@ -55,9 +64,11 @@ export function readClusterIn(folder: string): Cluster {
 }
 
 /** Returns the latest member for each address and each name. It has replaced those that were invited before it. */
-export function currentMembers({ topology, joined = [] }: Cluster): readonly MemberConfig[] {
-  return [...topology.members, ...joined].filter(({ name, address }, index, all) => {
-    const later = all.slice(index + 1);
-    return !later.some((member) => member.name === name || member.address === address);
-  });
+export function currentMembers({ topology, joined = [], left = [] }: Cluster): readonly MemberConfig[] {
+  return [...topology.members.filter(({ id }) => !left.includes(id)), ...joined].filter(
+    ({ name, address }, index, all) => {
+      const later = all.slice(index + 1);
+      return !later.some((member) => member.name === name || member.address === address);
+    },
+  );
 }

@@ -24,7 +24,7 @@ import { type Cluster, currentMembers, readClusterIn, readIn } from './cluster-d
 import { hostOf, isShared } from './typed-server.ts';
 import { gitIgnore, ignoreEverything, privateKey } from './file-kinds.ts';
 import { type Invitation, invitationStart, writeInvitation } from './invitation.ts';
-import { sharingWith } from './machines.ts';
+import { membersOn, perMachineIn, sharingWith } from './machines.ts';
 import { checkKinds, type FileKind, type FileOfKind, isOfKind, type WholeFile, writeWhole } from './write-whole.ts';
 
 const dayMs = 86_400_000;
@@ -63,6 +63,41 @@ export class ClusterFolder {
 
   get members(): readonly MemberConfig[] {
     return currentMembers(this.#cluster);
+  }
+
+  /** True if `kv init` put several nodes on each server. */
+  get isLaidOut(): boolean {
+    return perMachineIn(this.#cluster.topology.members) > 1;
+  }
+
+  /** The most nodes on one server. */
+  get perMachine(): number {
+    const { members } = this;
+    return Math.max(1, ...members.map((member) => this.#sharingWith(member, members)));
+  }
+
+  /** True if the node runs as `kv@NAME`. Otherwise it runs as `kv.service`, or in a terminal. */
+  isInstance({ name }: Pick<MemberConfig, 'name'>): boolean {
+    return this.isLaidOut || this.#cluster.instances?.includes(name) === true;
+  }
+
+  /**
+   * Remembers that servers have several nodes from now on.
+   * @param instances the new nodes that will run as `kv@NAME`
+   */
+  shareMachines(instances: readonly MemberConfig[]): void {
+    if (this.isLaidOut) return;
+    this.checkSigner();
+    const names = new Set([...(this.#cluster.instances ?? []), ...instances.map(({ name }) => name)]);
+    this.#cluster = { ...this.#cluster, hasNeighbours: true, instances: [...names] };
+    this.#writeCluster();
+  }
+
+  /** The cluster itself chooses the rack of a server that gets its second node, so this folder does not know that rack. */
+  #sharingWith(member: MemberConfig, members: readonly MemberConfig[]): number {
+    return this.#cluster.hasNeighbours
+      ? membersOn(hostOf(member.address), members).length
+      : sharingWith(member, members);
   }
 
   get #everyMember(): readonly MemberConfig[] {
@@ -141,10 +176,13 @@ export class ClusterFolder {
     return this.#writeInvitation(invitation);
   }
 
-  /** Forgets a server that was invited after `kv init` and is gone for good, and deletes its invitation. */
+  /** Forgets a node that is gone for good, and deletes its invitation. */
   forget(name: string): void {
-    const { joined = [] } = this.#cluster;
-    this.#cluster = { ...this.#cluster, joined: joined.filter((member) => member.name !== name) };
+    const { topology, joined = [], left = [] } = this.#cluster;
+    // The other founders start from the first topology, so it must stay as it is.
+    const founder = topology.members.find((member) => member.name === name);
+    const gone = founder !== undefined && { left: [...left, founder.id] };
+    this.#cluster = { ...this.#cluster, joined: joined.filter((member) => member.name !== name), ...gone };
     this.#writeCluster();
     rmSync(this.#invitationFile(name).path, { force: true });
   }
@@ -214,7 +252,7 @@ export class ClusterFolder {
     const others = this.members.filter((other) => other.name !== name && other.address !== address);
     const present = { ...topology, members: others.length > 0 ? others : topology.members };
     const joining = !topology.members.includes(member) && { topology: present, joining: member, replace };
-    const nodesOnMachine = sharingWith(member, [...others, member]);
+    const nodesOnMachine = this.#sharingWith(member, [...others, member]);
     const shared = nodesOnMachine > 1 && { nodesOnMachine };
     return { node: name, topology, ...joining, ...shared, ca: authority.certificate, ...credential };
   }

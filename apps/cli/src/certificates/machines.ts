@@ -11,7 +11,7 @@ export function membersOn(host: string, members: readonly MemberConfig[]): Membe
   return members.filter(({ address }) => hostOf(address).toLowerCase() === unbracketed(host).toLowerCase());
 }
 
-/** The most members that share a machine and its rack. It is 1 in a cluster that was not made with `--per-machine`. */
+/** The most members that share a machine and its rack. It is 1 if no two members name the same host and rack. */
 export function perMachineIn(members: readonly MemberConfig[]): number {
   return Math.max(1, ...members.map((member) => sharingWith(member, members)));
 }
@@ -24,23 +24,38 @@ export function sharingWith({ address, rack }: MemberConfig, members: readonly M
 /**
  * Describes new members on consecutive ports, named `MACHINE-1`, `MACHINE-2` and so on. One that takes the address of a known member keeps
  * its name.
+ * @param isInstance false for a node whose whole name stands for its machine
  * @throws CommandError
  */
-export function layOutMachine(server: TypedServer, count: number, known: readonly MemberConfig[]): MemberConfig[] {
+export function layOutMachine(
+  server: TypedServer,
+  count: number,
+  known: readonly MemberConfig[],
+  isInstance: InstanceTest = () => true,
+): MemberConfig[] {
   const { host, port } = server;
   if (isShared(host)) throw usageError('a machine with several nodes needs its own name or address');
   if (port + count > 65_536)
     throw usageError(`${count} nodes need ${count} ports from ${port} on: choose a lower port`);
-  const label = server.name ?? labelFor(host, known);
+  const label = server.name ?? labelFor(host, known, isInstance);
   const place = placeOn(server, known, { rack: label });
   const members: MemberConfig[] = [];
   for (let index = 0; index < count; index += 1) {
     const address = `${host}:${port + index}`;
     const taken = new Set([...known, ...members].map(({ name }) => name));
+    // The node whose name is the label counts as the first.
+    if (known.some((each) => each.name === label)) taken.add(`${label}-1`);
     const name = known.find((each) => each.address === address)?.name ?? firstFree(label, (each) => taken.has(each));
     members.push({ id: randomUUID(), name, address, ...place });
   }
   return members;
+}
+
+type InstanceTest = (member: MemberConfig) => boolean;
+
+/** Returns `node-1` for the instance `node-1-2`, and for a single node `node-1`. */
+export function machineLabel(member: MemberConfig, isInstance: InstanceTest): string {
+  return isInstance(member) ? member.name.replace(/-\d+$/, '') : member.name;
 }
 
 type Place = TypedServer['place'];
@@ -66,10 +81,10 @@ export function pickPlace({ rack, dataCentre }: Place): Place {
   return { ...(rack !== undefined && { rack }), ...(dataCentre !== undefined && { dataCentre }) };
 }
 
-function labelFor(host: string, known: readonly MemberConfig[]): string {
-  const machineIn = ({ name }: MemberConfig): string => name.replace(/-\d+$/, '');
+function labelFor(host: string, known: readonly MemberConfig[], isInstance: InstanceTest): string {
+  const machineIn = (member: MemberConfig): string => machineLabel(member, isInstance);
   const [neighbour] = membersOn(host, known);
-  if (neighbour !== undefined) return machineIn(neighbour);
+  if (neighbour !== undefined) return machineIn(neighbour).slice(0, 61);
   const taken = new Set(known.flatMap((member) => [member.name, machineIn(member), member.rack]));
   const label = isIP(unbracketed(host)) === 0 ? labelOf(host)?.slice(0, 60) : undefined;
   return label === undefined || taken.has(label) ? firstFree('node', (each) => taken.has(each)) : label;

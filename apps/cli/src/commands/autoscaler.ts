@@ -1,21 +1,24 @@
 /** `kv autoscaler`: shows how many members the cluster wants, and why. */
 import { describeScaling } from '@kv/admin-client';
-import type { AutoscalerView } from '@kv/node/formats';
+import type { AutoscalerView, StatusView } from '@kv/node/formats';
 import { askAny } from '../admin/ask.ts';
 import { findEndpoint } from '../admin/endpoint.ts';
 import type { Invocation, Report } from '../command-line/command.ts';
 import { printable } from '../terminal/printable.ts';
 
 export async function run({ options }: Invocation<{ readonly ca?: string }>): Promise<Report> {
-  const scaling = (await askAny(findEndpoint(options.ca), 'GET', '/v1/cluster/autoscaler')) as AutoscalerView;
+  const endpoint = findEndpoint(options.ca);
+  const scaling = (await askAny(endpoint, 'GET', '/v1/cluster/autoscaler')) as AutoscalerView;
   const { members, wanted, decidedBy = 'the cluster', decision, hotSpot } = scaling;
+  const advisesMore = decision?.acts === false && (decision.needed ?? decision.members) > members;
+  const { idleCores } = advisesMore ? ((await askAny(endpoint, 'GET', '/v1/cluster/status')) as StatusView) : {};
   const lines = [
     `the cluster has ${members} nodes, and wants ${wanted}`,
     decision === undefined
       ? 'there is no decision yet'
       : `${decidedBy} ${decision.acts ? 'chooses' : 'would choose'} ${decision.members}: ${decision.because}`,
     ...(hotSpot === undefined ? [] : [describeHotSpot(hotSpot)]),
-    ...describeScaling(scaling, describeTime),
+    ...describeScaling(scaling, describeTime, idleCores),
     ...(decision?.acts === false ? ['the nodes run without --autoscale, so the cluster only gives advice'] : []),
   ];
   return { text: lines.map((line) => printable(line)).join('\n'), json: scaling };

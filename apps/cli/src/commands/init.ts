@@ -6,7 +6,7 @@ import { ClusterFolder } from '../certificates/cluster-folder.ts';
 import { layOutCluster } from '../certificates/first-members.ts';
 import { describeServices, type Invited, viewInvited } from '../certificates/instructions.ts';
 import { joinCommand } from '../certificates/invitation.ts';
-import { maxPerMachine, perMachineIn } from '../certificates/machines.ts';
+import { maxPerMachine } from '../certificates/machines.ts';
 import type { Invocation, Report } from '../command-line/command.ts';
 import { CommandError, usageError } from '../terminal/command-error.ts';
 import { readWholeNumber } from '../terminal/units.ts';
@@ -42,8 +42,8 @@ export async function run({ options, args, kv, usage }: Invocation<Options>): Pr
   const invited: Invited[] = [];
   for (const member of folder.members) invited.push({ member, line: await folder.invite(member) });
   const lines =
-    perMachineIn(folder.members) > 1
-      ? [...describeServices(invited, folder.path, kv), '']
+    folder.perMachine > 1
+      ? [...describeServices(invited, folder, kv), '']
       : invited.flatMap(({ member, line }) => [`on ${member.address}:`, joinCommand(line, kv), '']);
   const { export: admin } = await folder.certifyClient('admin');
   const applications = options.topology === undefined ? folder.export({ KV_TOKEN }) : undefined;

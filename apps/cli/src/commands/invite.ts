@@ -1,15 +1,16 @@
 /**
  * `kv invite` prints the command for a server again, with a new certificate, also for a new address. It also invites a new server to the
- * running cluster. The new server can replace a member that is gone.
+ * running cluster. The new server can replace a member that is gone. A server of the cluster can get more nodes.
  */
 import { randomUUID } from 'node:crypto';
 import type { MemberConfig } from '@kv/cluster-node';
+import { askCluster, confirmSharing, layOutFilling } from '../admin/share-server.ts';
 import { ClusterFolder } from '../certificates/cluster-folder.ts';
 import { adviceForNewcomer } from '../certificates/data-centres.ts';
 import { layOutNewcomer, movedAddress } from '../certificates/first-members.ts';
-import { describeServices, type Invited, viewInvited } from '../certificates/instructions.ts';
+import { describeFilling, describeServices, type Invited, viewInvited } from '../certificates/instructions.ts';
 import { joinCommand } from '../certificates/invitation.ts';
-import { layOutMachine, maxPerMachine, membersOn, perMachineIn, pickPlace, placeOn } from '../certificates/machines.ts';
+import { layOutMachine, machineLabel, maxPerMachine, membersOn, placeOn } from '../certificates/machines.ts';
 import { warnOfValidCertificate } from '../certificates/removed-servers.ts';
 import { hostOf, portOf, readServer } from '../certificates/typed-server.ts';
 import { asWitness, whyNoWitness } from '../certificates/witnesses.ts';
@@ -25,10 +26,11 @@ interface Options {
   readonly replace?: string;
   readonly 'per-machine'?: string;
   readonly witness?: string;
+  readonly yes: boolean;
 }
 
 export async function run({ options, args: [arg], kv, usage }: Invocation<Options>): Promise<Report> {
-  const { ca, new: isNew, move, replace, 'per-machine': typedCount, witness } = options;
+  const { ca, new: isNew, move, replace, 'per-machine': typedCount, witness, yes } = options;
   if (witness !== undefined && (arg ?? move ?? replace ?? typedCount) !== undefined) {
     throw usageError(
       `write ${kv} invite --witness HOST@DATA-CENTRE/RACK alone; a witness that is moved or replaced stays one`,
@@ -40,14 +42,16 @@ export async function run({ options, args: [arg], kv, usage }: Invocation<Option
   const asked = witness ?? move ?? replace ?? arg;
   if (asked === undefined) throw usageError(`something is missing: write ${usage}`);
   const adds = isNew && replace === undefined;
-  if (typedCount !== undefined && !adds) throw usageError('--per-machine is for a new server: add --new');
+  if (typedCount !== undefined && (move ?? replace) !== undefined) {
+    throw usageError('a server that is moved or replaced keeps its number of nodes: leave out --per-machine');
+  }
   const count = typedCount === undefined ? undefined : readWholeNumber('per-machine', typedCount, 1, maxPerMachine);
   const folder = ClusterFolder.open(ca);
-  const sharesMachines = perMachineIn(folder.members) > 1;
+  if (count !== undefined && !adds) return fillServer(folder, asked, count, { yes, kv });
   const invited: Invited[] = [];
   if (witness !== undefined) {
     const { members } = folder;
-    for (const member of newcomers(members, witness, 1).map(asWitness)) {
+    for (const member of newcomers(folder, witness, 1).map(asWitness)) {
       invited.push(await inviteNew(folder, member));
       // The folder also lists members that have left, so this is no reason to refuse.
       const reason = whyNoWitness(member, members);
@@ -55,7 +59,9 @@ export async function run({ options, args: [arg], kv, usage }: Invocation<Option
     }
   } else if (adds) {
     const { members } = folder;
-    for (const member of newcomers(members, asked, count)) invited.push(await inviteNew(folder, member));
+    const added = newcomers(folder, asked, count);
+    await prepareSharing(folder, added, { yes, kv });
+    for (const member of added) invited.push(await inviteNew(folder, member));
     for (const advice of invited.slice(0, 1).flatMap(({ member }) => adviceForNewcomer(members, member))) warn(advice);
   } else if (replace !== undefined && arg !== undefined && folder.find(asked) === undefined) {
     // The folder does not list members that joined with a shared invitation.
@@ -68,10 +74,10 @@ export async function run({ options, args: [arg], kv, usage }: Invocation<Option
     if (members.length > 1 && to !== undefined && readServer(to).hasPort) {
       throw usageError(`the ${members.length} nodes of ${asked} keep their ports: leave out the port`);
     }
+    if (move !== undefined && folder.perMachine > 1) checkSameRack(folder, members, readServer(to ?? '').host);
     for (const member of members) {
       if (move !== undefined) invited.push(await inviteMoved(folder, member, to ?? ''));
-      else if (replace !== undefined)
-        invited.push(await inviteNew(folder, heirOf(member, folder.members, to), member.name));
+      else if (replace !== undefined) invited.push(await inviteNew(folder, heirOf(member, folder, to), member.name));
       else invited.push({ member, line: await folder.invite(member) });
     }
   }
@@ -82,16 +88,76 @@ export async function run({ options, args: [arg], kv, usage }: Invocation<Option
       invited[index] = { member, line: await folder.invite(folder.find(member.id) ?? member) };
     }
   }
-  const lines = sharesMachines
-    ? describeServices(invited, folder.path, kv)
+  const lines = invited.some(({ member }) => folder.isInstance(member))
+    ? describeServices(invited, folder, kv)
     : invited.map(({ line }) => joinCommand(line, kv));
   return { text: lines.join('\n'), json: { members: invited.map((each) => viewInvited(each, folder.path, kv)) } };
+}
+
+interface Asking {
+  readonly yes: boolean;
+  readonly kv: string;
+}
+
+/** Brings a server of the cluster to this number of nodes. @throws CommandError */
+async function fillServer(folder: ClusterFolder, typed: string, count: number, { yes, kv }: Asking): Promise<Report> {
+  const server = readServer(typed);
+  const status = await askCluster(folder);
+  const { running, added } = layOutFilling(folder, status, server, count);
+  if (added.length === 0) return { text: `${server.host} has ${count} nodes already`, json: { members: [] } };
+  const { server: crowding } = status?.canLose ?? {};
+  if (crowding?.crowded.some(({ host, leave }) => leave.length > 0 && host === server.host.toLowerCase())) {
+    const found = `${server.host} has two replicas of some keys`;
+    throw new CommandError(`${found}: first follow the steps that ${kv} status prints`, 'NOT_SUPPORTED');
+  }
+  await confirmSharing(folder, status, yes);
+  folder.shareMachines(added);
+  // The invitations count the nodes that the folder lists on this server.
+  const isPresent = ({ name }: MemberConfig): boolean =>
+    [...(status?.members ?? running), ...added].some((each) => each.name === name);
+  for (const { name } of membersOn(server.host, folder.members).filter((each) => !isPresent(each))) {
+    warn(`${name} is not in the cluster, and does not count as a node of ${server.host}`);
+    folder.forget(name);
+  }
+  for (const member of added) await folder.inviteNew(member);
+  const invited: Invited[] = [];
+  for (const member of added) invited.push({ member, line: await folder.invite(folder.find(member.id) ?? member) });
+  const text = describeFilling(invited, running, folder, kv).join('\n');
+  return { text, json: { members: invited.map((each) => viewInvited(each, folder.path, kv)) } };
+}
+
+/** Notes in the folder that new nodes share their server, unless the cluster is on one host on purpose. @throws CommandError */
+async function prepareSharing(
+  folder: ClusterFolder,
+  added: readonly MemberConfig[],
+  { yes, kv }: Asking,
+): Promise<void> {
+  const [first] = added;
+  if (first === undefined || folder.isLaidOut) return;
+  const host = hostOf(first.address);
+  const neighboursIn = (members: readonly MemberConfig[]): MemberConfig[] =>
+    membersOn(host, members).length === members.length
+      ? []
+      : membersOn(host, members).filter(({ address }) => address !== first.address);
+  if (added.length === 1 && neighboursIn(folder.members).length === 0) return;
+  const status = await askCluster(folder);
+  const neighbours = neighboursIn(status?.members ?? folder.members);
+  if (added.length === 1 && neighbours.length === 0) return;
+  await confirmSharing(folder, status, yes);
+  folder.shareMachines(added.length > 1 ? added : []);
+  if (neighbours.length === 0) return;
+  const count = neighbours.length + added.length;
+  const names = neighbours.map(({ name }) => name).join(', ');
+  warn(
+    `${host} also runs ${names}: give each new node its own directory with --data, and restart ${names} with --nodes-on-machine ${count}`,
+  );
+  warn(`${kv} invite HOST --per-machine NUMBER prints all steps for systemd`);
 }
 
 /** A host names all members of a machine that has several. @throws CommandError */
 function membersNamed(folder: ClusterFolder, asked: string, hint: string): readonly MemberConfig[] {
   const { members } = folder;
-  const machine = perMachineIn(members) > 1 ? membersOn(asked, members) : [];
+  const machine = folder.perMachine > 1 ? membersOn(asked, members) : [];
   if (machine.length > 0) return machine;
   const member = folder.find(asked);
   if (member !== undefined) return [member];
@@ -100,20 +166,19 @@ function membersNamed(folder: ClusterFolder, asked: string, hint: string): reado
 }
 
 /** A new machine gets as many members as the others have. With a port the user asks for one member. @throws CommandError */
-function newcomers(members: readonly MemberConfig[], typed: string, count: number | undefined): MemberConfig[] {
-  const usual = perMachineIn(members);
+function newcomers(folder: ClusterFolder, typed: string, count: number | undefined): MemberConfig[] {
+  const { members } = folder;
   const server = readServer(typed);
-  if (usual > 1) return layOutMachine(server, count ?? (server.hasPort ? 1 : usual), members);
-  if (count === undefined || count === 1) return [layOutNewcomer(typed, members)];
-  throw usageError(
-    'only a cluster of kv init --per-machine keeps the replicas of a key off one machine: leave out --per-machine',
-  );
+  const isUsual = !server.hasPort && members.some((member) => folder.isInstance(member));
+  const nodes = count ?? (isUsual ? folder.perMachine : 1);
+  if (nodes === 1 && !folder.isLaidOut) return [layOutNewcomer(typed, members)];
+  return layOutMachine(server, nodes, members, (member) => folder.isInstance(member));
 }
 
 /** The heir needs a new id even at the same address, because the other members rely on the data of the old one. */
-function heirOf(gone: MemberConfig, members: readonly MemberConfig[], host: string | undefined): MemberConfig {
+function heirOf(gone: MemberConfig, { members, perMachine }: ClusterFolder, host: string | undefined): MemberConfig {
   if (host === undefined) return { ...gone, id: randomUUID() };
-  if (perMachineIn(members) === 1) return layOutNewcomer(host, members, gone.name);
+  if (perMachine === 1) return layOutNewcomer(host, members, gone.name);
   const server = readServer(host, portOf(gone.address));
   const address = `${server.host}:${server.port}`;
   const others = members.filter(({ name }) => name !== gone.name);
@@ -128,12 +193,26 @@ async function inviteNew(folder: ClusterFolder, member: MemberConfig, gone?: str
 /** The member keeps its id and its rack, and gets a certificate for its new host. @throws CommandError */
 async function inviteMoved(folder: ClusterFolder, member: MemberConfig, to: string): Promise<Invited> {
   const address = movedAddress(to, member);
-  if (perMachineIn(folder.members) > 1) {
-    const others = folder.members.filter(({ name }) => name !== member.name);
-    placeOn({ host: hostOf(address), place: pickPlace(member) }, others, member);
-    checkFree(address, others);
+  if (folder.perMachine > 1) {
+    checkFree(
+      address,
+      folder.members.filter(({ name }) => name !== member.name),
+    );
   }
   return { member: { ...member, address }, line: await folder.inviteMoved(member, address) };
+}
+
+/** Refuses to move nodes to a server whose nodes are in another rack. @throws CommandError */
+function checkSameRack(folder: ClusterFolder, moved: readonly MemberConfig[], host: string): void {
+  // The folder does not know the racks that the cluster has chosen, but the names of a server's nodes begin alike.
+  const rackOf = (each: MemberConfig): string =>
+    `${each.dataCentre}/${each.rack ?? machineLabel(each, (one) => folder.isInstance(one))}`;
+  const there = membersOn(host, folder.members);
+  const arriving = moved.filter((member) => !there.includes(member));
+  const stranger = there.find((each) => arriving.some((member) => rackOf(member) !== rackOf(each)));
+  if (stranger === undefined) return;
+  const found = `${stranger.name} runs on ${host} in another rack`;
+  throw usageError(`${found}, so this machine could get two replicas of a key: choose another machine`);
 }
 
 function checkFree(address: string, members: readonly MemberConfig[]): void {

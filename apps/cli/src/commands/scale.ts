@@ -3,7 +3,6 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { findEndpoint } from '../admin/endpoint.ts';
 import { defaultFolder } from '../certificates/cluster-description.ts';
 import { ClusterFolder } from '../certificates/cluster-folder.ts';
-import { perMachineIn } from '../certificates/machines.ts';
 import type { Invocation } from '../command-line/command.ts';
 import { PodProvider } from '../kubernetes/scale-pods.ts';
 import { accountOfPod, StatefulSet } from '../kubernetes/stateful-set.ts';
@@ -40,7 +39,7 @@ export async function run({ options, args, usage }: Invocation<Options>): Promis
   const timeoutMs = readTimeout(options);
   const folder = ClusterFolder.open(ca ?? defaultFolder);
   folder.checkSigner();
-  if (perMachineIn(folder.members) > 1) {
+  if (folder.perMachine > 1) {
     throw new CommandError('kv scale starts one node on each server, but this cluster has several', 'NOT_SUPPORTED');
   }
   await using servers = await ServerList.open(folder.path);

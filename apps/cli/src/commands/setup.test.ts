@@ -332,7 +332,7 @@ it('an invitation is read as it was written, broken into lines too', () => {
 
 describe('kv invite --new', () => {
   it('lets a server join the running cluster', async () => {
-    await kv('init', '127.0.0.1:7411', 'b.example', '--out', out());
+    await kv('init', '10.0.0.1:7411', 'b.example', '--out', out());
     const [line = ''] = linesIn(await kv('invite', '--new', '127.0.0.1:7413@paris/b', '--ca', out()));
     const { joining, topology, certificate } = readInvitation(line);
     expect(joining).toMatchObject({ name: 'node-3', address: '127.0.0.1:7413', dataCentre: 'paris', rack: 'b' });
@@ -344,7 +344,7 @@ describe('kv invite --new', () => {
     await kv('join', line, '--only-write', '--data', out('data'));
     expect(readFounding(out('data/store'))).toEqual({});
     expect(readConfig(['--config', out('data/node.yaml')], {})).toMatchObject({
-      ...{ node: 'node-3', join: '127.0.0.1:7411,b.example:7400', address: '127.0.0.1:7413' },
+      ...{ node: 'node-3', join: '10.0.0.1:7411,b.example:7400', address: '127.0.0.1:7413' },
       ...{ dataCentre: 'paris', rack: 'b' },
       ...{ data: out('data/store'), tlsCertificate: out('data/security/certificate.pem') },
     });

@@ -67,7 +67,13 @@ function formatMembers(members: readonly Member[]): string[] {
       disk,
     } = member;
     return [
-      ...[name, address, { text: state, style: styles[state] }, formatShare(share), isWeighed ? String(weight) : ''],
+      ...[
+        name,
+        address,
+        { text: state, style: styles[state] },
+        formatShare(share),
+        isWeighed ? String(Number(weight.toPrecision(4))) : '',
+      ],
       ...[dataCentre, rack, version, storedBytes === undefined ? '' : describeBytes(storedBytes)],
       ...[disk === undefined ? '' : describeBytes(disk.free), change ?? ''],
     ];

@@ -1,6 +1,6 @@
 import { defaultFolder } from '../certificates/cluster-description.ts';
 import { define, type Section } from '../command-line/command.ts';
-import { ca, flag, list, text, textOr } from '../command-line/options.ts';
+import { ca, flag, list, text, textOr, yes } from '../command-line/options.ts';
 
 const clusterFolder = textOr(defaultFolder, 'DIR', 'the directory that kv init made');
 
@@ -58,7 +58,14 @@ export const servers: Section = {
         'Type it where the directory of kv init is, and paste the command that it prints into a shell on the server. For a cluster of kv start, see kv node --help.',
         'If a server runs several nodes, its host in place of NODE stands for all of them.',
       ],
-      forms: ['NODE', '--new HOST', '--witness HOST', '--move NODE HOST', '--replace NODE [HOST]'],
+      forms: [
+        'NODE',
+        '--new HOST',
+        'HOST --per-machine NUMBER',
+        '--witness HOST',
+        '--move NODE HOST',
+        '--replace NODE [HOST]',
+      ],
       options: {
         new: flag('invite a new server, which joins the cluster'),
         witness: text(
@@ -66,13 +73,18 @@ export const servers: Section = {
           'invite a small server in a data centre of its own, which votes and gets no replicas of default',
         ),
         replace: text('NODE', 'invite a server in place of this node, which is down for good'),
-        'per-machine': text('NUMBER', 'with --new: how many nodes the server runs (default: as the others)'),
+        'per-machine': text(
+          'NUMBER',
+          'how many nodes the server is to run, to use more of its cores (default with --new: as the others)',
+        ),
         move: text('NODE', 'give this node another address; it keeps its data'),
+        yes,
         ca: clusterFolder,
       },
       args: [0, 1],
       examples: [
         ['--new 10.0.0.4', 'add a server'],
+        ['10.0.0.1 --per-machine 4', 'run four nodes on this server of the cluster'],
         ['--witness 10.0.2.1@rome/a', 'add a witness'],
         ['--replace node-2 10.0.0.5', 'replace node-2 by a new server'],
         ['--replace node-2', 'start node-2 again on an empty disk'],

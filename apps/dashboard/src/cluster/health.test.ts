@@ -119,7 +119,7 @@ describe('the health', () => {
     ).toMatchObject({
       tone: 'warning',
       headline: 'All 3 nodes are up.',
-      warnings: ['n2 and n3 are overloaded: requests wait for CPU time. Send fewer, or add cores or servers.'],
+      warnings: ['n2 and n3 are overloaded: requests wait for CPU time. Send fewer, or add servers.'],
     });
   });
 
@@ -132,4 +132,15 @@ describe('the health', () => {
     const certificateExpires = new Date(3 * 86_400_000).toISOString();
     expect(health('up up up', 1, { certificateExpires })).toMatch(/^warning: .*expires in 3 days/);
   });
+});
+
+it('healthOf names idle cores, and a server with two replicas', () => {
+  const server = { crowded: [{ host: 'b', nodes: 2, leave: ['b2'] }] };
+  const idleCores = [{ host: 'a', cores: 4, nodes: ['a1'], advised: 2 }];
+  const status: object = { ready: true, canLose: { data: 2, availability: 1, server }, idleCores };
+  const member: object = { name: 'a1', state: 'up', health: { overloaded: true } };
+  const { tone, warnings } = healthOf(status as Status, [member as Member], 0);
+  expect(tone).toBe('warning');
+  expect(warnings[1]).toContain('kv invite a --per-machine 2');
+  expect(warnings[2]).toMatch(/^Server b has two replicas of some keys.*kv leave b2/);
 });

@@ -1,6 +1,7 @@
 /** Says in words how the cluster is, and what may still fail. */
+import { describeCrowdedServers, describeIdleCores } from '@kv/admin-client';
 import type { Status } from '../api/types.ts';
-import { formatDuration, formatNames, plural } from '../base/format.ts';
+import { asSentence, formatDuration, formatNames, plural } from '../base/format.ts';
 import type { Member } from './members.ts';
 
 export type Tone = 'good' | 'warning' | 'bad';
@@ -73,6 +74,8 @@ function warningsOf(status: Status, members: readonly Member[], nowMs: number): 
   const validForMs = certificateExpires === undefined ? Infinity : Date.parse(certificateExpires) - nowMs;
   const crowded = members.filter(({ figures: { disk } = {} }) => disk !== undefined && disk.free < disk.total / 20);
   const overloaded = members.filter(({ health }) => health?.overloaded).map((member) => member.name);
+  const hasHotKey = members.some(({ health }) => health?.hotKey);
+  const idle = describeIdleCores(status.idleCores, hasHotKey ? [] : overloaded);
   return [
     !ready &&
       members.every((member) => member.name !== name || member.state !== 'stepped-back') &&
@@ -84,7 +87,8 @@ function warningsOf(status: Status, members: readonly Member[], nowMs: number): 
       .slice(0, maxNamed),
     ...describeBrokenLinks(status),
     overloaded.length > 0 &&
-      `${formatNames(overloaded)} ${overloaded.length === 1 ? 'is' : 'are'} overloaded: requests wait for CPU time. Send fewer, or add cores or servers.`,
+      `${formatNames(overloaded)} ${overloaded.length === 1 ? 'is' : 'are'} overloaded: requests wait for CPU time. Send fewer, or add ${idle.length > 0 ? 'nodes' : 'servers'}.`,
+    ...[...idle, ...describeCrowdedServers(status.canLose.server)].slice(0, maxNamed).map(asSentence),
     ...(status.dataCentres ?? []).map(
       ({ name: centre, reachable, behind }) => reachable && behind && `Data centre ${centre} lacks recent writes.`,
     ),

@@ -1,4 +1,4 @@
-/** The memory limits of the cgroups above that of this process. `process.constrainedMemory` sees only the process's own. */
+/** The limits of the cgroups above that of this process. `process.constrainedMemory` sees only the process's own, and Node 20 no quota of CPU time. */
 import fs from 'node:fs';
 import { dirname, join } from 'node:path';
 
@@ -13,6 +13,22 @@ export function inheritedMemoryLimit(): number {
   return Math.min(...limits.map(Number).filter((bytes) => bytes > 0));
 }
 
+/** Returns the lowest quota of CPU time in cores, or infinity. */
+export function inheritedCoreLimit(): number {
+  const groups = read('/proc/self/cgroup');
+  const v1 = /^\d+:(?:\w+,)*cpu(?:,\w+)*:(\/.*)$/m.exec(groups)?.[1];
+  const quotaOf = (path: string): string[] =>
+    v1 === undefined
+      ? read(join(mount, path, 'cpu.max')).split(' ')
+      : ['cpu.cfs_quota_us', 'cpu.cfs_period_us'].map((name) => read(join(mount, 'cpu', path, name)));
+  const quotas = withParents(v1 ?? /^0::(\/.*)$/m.exec(groups)?.[1] ?? '/').map(quotaOf);
+  return Math.min(...quotas.map(([quota, period]) => Number(quota) / Number(period)).filter((cores) => cores > 0));
+}
+
+function withParents(path: string): string[] {
+  return path === '/' ? [path] : [path, ...withParents(dirname(path))];
+}
+
 /** The kernel reports the lowest limit. A container may have its own cgroup mounted as the root. */
 function limitsOfV1(path: string): string[] {
   const reports = [path, '/'].map((each) => read(join(mount, 'memory', each, 'memory.stat')));
@@ -20,8 +36,9 @@ function limitsOfV1(path: string): string[] {
 }
 
 function limitsOfV2(path: string): string[] {
-  const own = ['memory.max', 'memory.high'].map((name) => read(join(mount, path, name)));
-  return path === '/' ? own : [...own, ...limitsOfV2(dirname(path))];
+  return withParents(path).flatMap((each) =>
+    ['memory.max', 'memory.high'].map((name) => read(join(mount, each, name))),
+  );
 }
 
 /** Returns '' for a missing file. */

@@ -1,7 +1,7 @@
 /** Measures the processor time and the memory of this process. */
 import os from 'node:os';
 import type { ActivityReport } from '@kv/wire';
-import { inheritedMemoryLimit } from './cgroup-limit.ts';
+import { inheritedCoreLimit, inheritedMemoryLimit } from './cgroup-limit.ts';
 
 export function measureProcess(): NonNullable<ActivityReport['process']> {
   const { user, system } = process.cpuUsage();
@@ -10,6 +10,12 @@ export function measureProcess(): NonNullable<ActivityReport['process']> {
     memoryBytes: process.memoryUsage.rss(),
     memoryLimitBytes: memoryLimitBytes(),
   };
+}
+
+/** The cores that the nodes of this machine can use. Undefined in a pod of Kubernetes, which has a host name of its own and one node. */
+export function usableCores(): number | undefined {
+  if (process.env['KUBERNETES_SERVICE_HOST']) return undefined;
+  return Math.max(1, Math.floor(Math.min(os.availableParallelism(), inheritedCoreLimit())));
 }
 
 /** The memory of the machine, or the lowest limit of the process's cgroups: a container, a unit of systemd, a slice. */

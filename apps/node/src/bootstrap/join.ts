@@ -6,8 +6,8 @@ import { randomUUID, X509Certificate } from 'node:crypto';
 import { existsSync, readFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { join as joinPath } from 'node:path';
-import { requestJson } from '@kv/admin-client';
-import { describeOlderNode } from '@kv/cluster-node/internal';
+import { type JsonAnswer, type JsonRequest, requestJson } from '@kv/admin-client';
+import { describeEarlyJoin, describeOlderNode } from '@kv/cluster-node/internal';
 import { NodeFileSystem } from '@kv/lsm-storage';
 import { replaceFile } from '@kv/lsm-storage/internal';
 import { makeFolder } from '@kv/member-host';
@@ -24,7 +24,7 @@ import type { CredentialFiles } from '../security/credentials.ts';
 import { filesOf } from '../security/safe-start.ts';
 import { successorOf } from '../security/successor.ts';
 import { writeFounding } from './founding-file.ts';
-import { judgeVersions, releaseHeaders, versionsPath } from './older-node.ts';
+import { joinsBeside, judgeVersions, releaseHeaders, versionsPath } from './older-node.ts';
 
 const joinFile = 'join.json';
 
@@ -154,7 +154,7 @@ interface JoinRequest {
   /** Undefined if the cluster does not speak TLS. */
   readonly files: CredentialFiles | undefined;
   /** See `joinCluster` of the HTTP API. */
-  readonly asked: object;
+  readonly asked: { readonly address: string; readonly instead?: string; readonly formerly: string | undefined };
 }
 
 /** Sends the same request to each member in turn until one accepts it. Under one id the node joins only once. */
@@ -177,8 +177,7 @@ async function askToJoin(members: readonly string[], { id, files, asked }: JoinR
       if (verdict?.type === 'too-old') throw new StartError('CANNOT_JOIN', verdict.why);
       if (verdict?.type === 'unknown') why = verdict.why;
       else {
-        const request = { method: 'PUT', path: `/v1/cluster/members/${id}`, headers: releaseHeaders, body: asked, tls };
-        const { status, body } = verdict === undefined ? versions : await requestJson(at, request);
+        const { status, body } = verdict === undefined ? versions : await sendJoin(at, id, asked, tls);
         if (status === 200) return answerSchema.parse(body);
         const problem = problemSchema.safeParse(body).data;
         why = problem?.detail ?? `${at} answers ${status}`;
@@ -194,6 +193,30 @@ async function askToJoin(members: readonly string[], { id, files, asked }: JoinR
     if (clock.now() > deadline && tries >= members.length - 1) throw new StartError('CANNOT_JOIN', why);
     await new Promise((resolve) => setTimeout(resolve, pauseMs));
   }
+}
+
+/** @throws StartError CANNOT_JOIN if the node is too old to let this server join beside another node */
+async function sendJoin(
+  at: string,
+  id: string,
+  asked: JoinRequest['asked'],
+  tls: JsonRequest['tls'],
+): Promise<JsonAnswer> {
+  const cluster = await requestJson(at, { method: 'GET', path: '/v1/cluster/status', tls });
+  if (cluster.status >= 500) return cluster;
+  const beside =
+    asked.formerly === undefined && joinsBeside(cluster.body, { id, address: asked.address }, asked.instead);
+  const body = { ...asked, ...(beside && { beside }) };
+  const answer = await requestJson(at, {
+    method: 'PUT',
+    path: `/v1/cluster/members/${id}`,
+    headers: releaseHeaders,
+    body,
+    tls,
+  });
+  const isTooOld = beside && problemSchema.safeParse(answer.body).data?.detail.includes('Unrecognized key') === true;
+  if (isTooOld) throw new StartError('CANNOT_JOIN', describeEarlyJoin(at));
+  return answer;
 }
 
 /** Returns the first free port after the member's port, on the same interface. */

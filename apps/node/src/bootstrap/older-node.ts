@@ -1,6 +1,6 @@
 /** Keeps a server from joining or bootstrapping a cluster whose nodes it could never hear, because one side is too old. */
 import { RequestError } from '@kv/cluster-node';
-import { describeOlderNode } from '@kv/cluster-node/internal';
+import { describeOlderNode, needsDivision } from '@kv/cluster-node/internal';
 import { oldestRelease } from '@kv/wire/internal';
 import { z } from 'zod';
 import { readRelease } from '../system/release.ts';
@@ -29,6 +29,39 @@ export function checkCallerRelease(userAgent: string | undefined): void {
   if (userAgent !== undefined && !isOlder(/^kv-node\/(.*)/.exec(userAgent)?.[1] ?? '')) return;
   const found = `this server runs a release before 0.${oldestRelease}.0, and the cluster has been upgraded`;
   throw new RequestError('MEMBERS_TOO_OLD', `${found}: install the release that the nodes run, and start it again`);
+}
+
+const statusSchema = z.object({
+  members: z.array(
+    z.object({
+      id: z.string(),
+      name: z.string(),
+      address: z.string(),
+      weight: z.number(),
+      rack: z.string().exactOptional(),
+      dataCentre: z.string().exactOptional(),
+    }),
+  ),
+});
+
+/**
+ * True if this server would join beside another node, and release 0.10.0 could give it two replicas of a key.
+ * @param status the answer of `GET /v1/cluster/status`
+ * @param instead the name of the node that it replaces
+ */
+export function joinsBeside(
+  status: unknown,
+  joiner: { readonly id: string; readonly address: string },
+  instead?: string,
+): boolean {
+  const { members = [] } = statusSchema.safeParse(status).data ?? {};
+  // A server that asks again is a member already, and the cluster explains an address that is taken.
+  if (members.some(({ id, name, address }) => id === joiner.id || (address === joiner.address && name !== instead)))
+    return false;
+  return needsDivision(
+    members.filter(({ name }) => name !== instead),
+    joiner,
+  );
 }
 
 export type ReleaseVerdict =

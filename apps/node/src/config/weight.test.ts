@@ -1,6 +1,6 @@
 import { tmpdir } from 'node:os';
 import { diskSpaceOf } from '@kv/lsm-storage';
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import { updateWeight, weightIn } from './weight.ts';
 
 const data = tmpdir();
@@ -19,7 +19,7 @@ it('the others are told another weight, and whoever starts the node if they do n
   const asked: unknown[] = [];
   const warned: unknown[] = [];
   const log = { warn: (_: string, fields?: object) => void warned.push(fields) };
-  const topology = { member: () => ({ id: 'one', name: 'node-1', address: '', weight: 1 }) };
+  const topology = { member: () => ({ id: 'one', name: 'node-1', address: '', weight: 1 }), state: {} };
   const tell = (weight: number | undefined, outcome: string): void => {
     const changeMembers = (change: unknown, _timeoutMs: number, done: (result: never) => void): void => {
       asked.push(change);
@@ -35,4 +35,20 @@ it('the others are told another weight, and whoever starts the node if they do n
   expect(warned).toEqual([]);
   tell(2, 'unavailable');
   expect(warned).toEqual([{ weight: 2, present: 1, reason: 'unavailable' }]);
+});
+
+it('updateWeight leaves the weight of a node that divides the weight of its server', () => {
+  const members = ['one', 'two'].map((id, port) => ({ id, name: id, address: `a:${port}`, rack: 'a', weight: 1 }));
+  const elastic = { spread: [{ keyspaceId: 0, dataCentre: 'weights:divided', copies: 0 }] };
+  const member = {
+    id: 'one',
+    topology: { member: () => members[0], state: { members, elastic } },
+    changeMembers: vi.fn(),
+  };
+  const log = { warn: vi.fn() };
+  updateWeight(member as never, { weight: 2, data }, log);
+  expect(log.warn).not.toHaveBeenCalled();
+  updateWeight(member as never, { weight: 3, data }, log);
+  expect(log.warn).toHaveBeenCalledWith('weight-not-changed', expect.objectContaining({ weight: 3, present: 2 }));
+  expect(member.changeMembers).not.toHaveBeenCalled();
 });

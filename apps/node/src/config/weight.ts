@@ -3,6 +3,7 @@
  * disk.
  */
 import type { ClusterNode, Log } from '@kv/cluster-node';
+import { sharersOf } from '@kv/cluster-node/internal';
 import { diskSpaceOf } from '@kv/lsm-storage';
 import { z } from 'zod';
 
@@ -32,7 +33,7 @@ export function weightIn({ weight, data }: WeightOptions, present = 0): number |
 
 /**
  * Asks the members for another weight if the option or the disk has changed since the last start. If they do not agree in time, the next
- * start asks them again.
+ * start asks them again. A node that divides the weight of its server keeps its part: the option would undo the division.
  */
 export function updateWeight(
   member: Pick<ClusterNode, 'id' | 'topology' | 'changeMembers'>,
@@ -40,8 +41,16 @@ export function updateWeight(
   log: Pick<Log, 'warn'>,
 ): void {
   const self = member.topology.member(member.id);
-  const weight = weightIn(config, self?.weight);
-  if (weight === undefined || self === undefined || self.weight === weight) return;
+  if (self === undefined) return;
+  const sharers = sharersOf(member.topology.state, self);
+  const present =
+    sharers.length > 1 ? Number(sharers.reduce((sum, each) => sum + each.weight, 0).toPrecision(12)) : self.weight;
+  const weight = weightIn(config, present);
+  if (weight === undefined || weight === present) return;
+  if (sharers.length > 1) {
+    const reason = 'the nodes of this server divide its weight: change their weights with kv weight';
+    return log.warn('weight-not-changed', { weight, present, reason });
+  }
   member.changeMembers({ kind: 'weigh', name: self.name, weight }, agreeWithinMs, (result) => {
     if (result.outcome === 'changed') return;
     const reason = result.outcome === 'refused' ? result.error.message : result.outcome;

@@ -135,6 +135,8 @@ export interface ClusterNodePorts {
   readonly release?: string;
   /** Measures the process for these reports, in whole numbers. */
   readonly measureProcess?: () => NonNullable<ActivityReport['process']>;
+  /** The cores that this member and further ones on its machine can use, at most 65535. Without it, the status advises no further ones. */
+  readonly cores?: number | undefined;
   /** Without it, the cluster makes no scaling decisions. */
   readonly autoscaler?: ScalingPorts;
   /**

@@ -6,10 +6,11 @@ import type { StateOf } from '../base/member-state.ts';
 import type { HealthProblem, MemberHealth } from '../cluster/health/member-health.ts';
 import { type UnspreadKeyspace, unspreadKeyspaces } from '../cluster/topology/centre-advice.ts';
 import { distinctRanges } from '../cluster/topology/distinct-ranges.ts';
-import { dataCentreOf, type DomainOf, largestShare, rackOf } from '../cluster/topology/failure-domains.ts';
+import { dataCentreOf, type DomainOf, largestShare, machineOf, rackOf } from '../cluster/topology/failure-domains.ts';
 import { ownersIn } from '../cluster/topology/ranges.ts';
 import type { PlacedTopology } from '../cluster/topology/topology.ts';
 import { LinkedQuorums } from './linked-quorums.ts';
+import { type CrowdedServers, crowdedServers } from './shared-servers.ts';
 
 /** How many more members the cluster can lose in the worst case, as the answering member sees it. */
 export interface CanLose {
@@ -22,6 +23,8 @@ export interface CanLose {
   readonly availability: number;
   /** Like `availability`, but members without room count, and broken links do not. Absent if it does not differ. */
   readonly reads?: number;
+  /** Absent unless a server has two replicas of a key. A cluster on one machine never has it. */
+  readonly server?: CanLoseDomain & CrowdedServers;
   /** Absent if no member names a rack. A member without a rack counts as a rack of its own. */
   readonly rack?: CanLoseDomain;
   /** Absent if no member names a data centre. */
@@ -101,10 +104,12 @@ export function canLose({ brokenLinks, health, membership, stateOf, topology: cu
   const availability = broken.length === 0 ? margin(writable, healthy, majority) : marginOfLinks();
   const reads = margin(alive, intact, majority);
   const unspread = unspreadKeyspaces(topology);
+  const crowded = crowdedServers(topology, lists);
   return {
     data: margin(alive, intact, () => 1),
     availability,
     ...(reads !== availability && { reads }),
+    ...(crowded !== undefined && { server: { ...afterLosing(machineOf), ...crowded } }),
     ...(members.some(({ rack }) => rack !== undefined) && { rack: afterLosing(rackOf) }),
     ...(members.some(({ dataCentre }) => dataCentre !== undefined) && { dataCentre: afterLosing(dataCentreOf) }),
     ...(unspread.length > 0 && { unspread }),

@@ -146,6 +146,7 @@ export class Parts extends PartsBase implements Basics {
   readonly framePool?: ClusterNodePorts['framePool'] | undefined = this.inputs.ports.framePool;
   readonly codec: Codec = this.inputs.ports.codec;
   readonly diskSpace?: ClusterNodePorts['diskSpace'] | undefined = this.inputs.ports.diskSpace;
+  readonly cores?: number | undefined = this.inputs.ports.cores;
   readonly tracer?: ClusterNodePorts['tracer'] = this.inputs.ports.tracer;
   readonly options: ClusterNodeOptions = this.inputs.opened.options;
   readonly identity: Identity = this.inputs.opened.identity;

@@ -19,6 +19,7 @@ import type { ScalingStatus } from '../services/scaling/scaling.ts';
 import type { ScrubStatus } from '../services/scrub/scrubber.ts';
 import type { WatchLoad } from '../services/watch/service.ts';
 import { type CanLose, canLose } from './can-lose.ts';
+import { type IdleCores, idleCores } from './shared-servers.ts';
 import type { Admission } from './clients/admission.ts';
 import type { Parts } from './parts.ts';
 
@@ -49,6 +50,8 @@ export interface NodeStatus {
   /** The pairs of running members that cannot talk, in the order of their names. Absent if there are none. */
   readonly brokenLinks?: readonly BrokenLinkStatus[];
   readonly canLose: CanLose;
+  /** The servers that have cores for more members. Absent if there are none. */
+  readonly idleCores?: IdleCores[];
   /** In the order of their names. Absent if the cluster has fewer than two. */
   readonly dataCentres?: readonly DataCentreStatus[];
   readonly keyspaces: readonly KeyspaceView[];
@@ -145,6 +148,7 @@ export function statusOf(parts: Parts, { heldBytes, watchBytes }: Admission): No
   const dataCentres = parts.dataCentres.status();
   const brokenLinks = brokenLinksOf(parts);
   const ready = parts.ready() && !health.hasSteppedBack;
+  const idle = idleCores(parts.topology().state, (member) => health.of(member));
   const topology = parts.topology();
   const { clusterId, partitions, keyspaces } = topology.state;
   const self = topology.member(identity.nodeId);
@@ -165,6 +169,7 @@ export function statusOf(parts: Parts, { heldBytes, watchBytes }: Admission): No
     members: membersOf(parts),
     ...(brokenLinks.length > 0 && { brokenLinks }),
     canLose: canLose(parts),
+    ...(idle.length > 0 && { idleCores: idle }),
     ...(dataCentres !== undefined && { dataCentres }),
     keyspaces: keyspaces.map((each) => viewKeyspace(topology.state, each)),
     ...(parts.sizes.isOn && { estimatedSizes: parts.sizes.estimates(keyspaces) }),

@@ -39,6 +39,8 @@ export interface TestClusterSettings {
   readonly dataCentres?: readonly string[];
   readonly racks?: readonly string[];
   readonly weights?: readonly number[];
+  /** The host of each member, also of those that join later. Default: all have the same one. */
+  readonly hosts?: readonly string[];
   readonly options?: Partial<ClusterNodeOptions>;
   readonly codec?: Codec;
   readonly strategies?: Strategies;
@@ -67,14 +69,14 @@ export class TestCluster {
   constructor(settings: TestClusterSettings) {
     this.#settings = settings;
     const numbers = Array.from({ length: settings.members ?? 3 }, (_, index) => index + 1);
-    this.members = numbers.map(newMember);
+    this.members = numbers.map((number) => newMember(number, settings.hosts?.[number - 1]));
     this.topology = {
       clusterId: '00000000-0000-4000-8000-000000000000',
       partitions: settings.partitions ?? 16,
-      members: this.members.map(({ id }, index) => {
+      members: this.members.map(({ id, address }, index) => {
         const location = { dataCentre: settings.dataCentres?.[index], rack: settings.racks?.[index] };
         const weight = settings.weights?.[index];
-        return { id, name: `node-${index + 1}`, address: `memory:${index + 1}`, weight, ...location };
+        return { id, name: `node-${index + 1}`, address, weight, ...location };
       }),
       keyspaces: [
         { id: 1, name: 'default', replicas: Math.min(3, numbers.length), ...settings.defaultKeyspace },
@@ -121,8 +123,8 @@ export class TestCluster {
     acceptDataLoss?: boolean;
   } = {}): Promise<TestMember> {
     const number = this.members.length + 1;
-    const member = newMember(number);
-    const location = { id: member.id, name: name ?? `node-${number}`, address: `memory:${number}`, weight: 1, rack };
+    const member = newMember(number, this.#settings.hosts?.[number - 1]);
+    const location = { id: member.id, name: name ?? `node-${number}`, address: member.address, weight: 1, rack };
     const first = this.members.find(({ node }) => node !== undefined) as TestMember;
     const result = await this.changeMembers(first, {
       kind: 'join',

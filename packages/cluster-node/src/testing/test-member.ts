@@ -36,10 +36,10 @@ export interface TestMember {
   predecessors: TestMember[];
 }
 
-export function newMember(n: number): TestMember {
+export function newMember(n: number, host = 'memory'): TestMember {
   return {
     id: `00000000-0000-4000-8000-${String(n).padStart(12, '0')}`,
-    address: `memory:${n}`,
+    address: `${host}:${n}`,
     disk: new CrashableFileSystem(),
     manifest: new MemoryManifest(),
     stalls: new DiskStalls(),

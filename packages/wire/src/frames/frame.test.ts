@@ -199,6 +199,10 @@ describe('the frozen bytes', () => {
     [{ type: 'health', problems: ['no-room'], reason: 'a', slow: true }, '00000001 03 01 0001 61 01 00'],
     [{ type: 'health', problems: [], slow: false, overloaded: true }, '00000000 00 00 00 01'],
     [{ type: 'health', problems: [], slow: false, overloaded: true, hotKey: true }, '00000000 00 00 00 01 01'],
+    [
+      { type: 'health', problems: [], slow: false, overloaded: false, hotKey: false, cores: 257 },
+      '00000000 00 00 00 00 00 0101',
+    ],
     [{ type: 'redis-address', generation: 2, address: 'a:1' }, '0000000000000002 0003 613a31'],
     [{ type: 'traced', traceparent: '00-1', frame: key }, '0004' + '30302d31' + '00000001' + '6b'],
     [{ type: 'range-dirty', partition: 3, intendedOwner: nodeId }, '0003' + '0123456789abcdef0123456789abcdef'],

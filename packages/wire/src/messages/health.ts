@@ -2,7 +2,7 @@
 import { longBytes, text } from '../layout/byte-strings.ts';
 import { list, type MessageLayouts, optional, struct, trailing } from '../layout/composites.ts';
 import { uuid } from '../layout/fields.ts';
-import { boolean, choice, quantity } from '../layout/scalars.ts';
+import { boolean, choice, quantity, u16 } from '../layout/scalars.ts';
 
 /**
  * - `cannot-sync`, `cannot-read`: its disk hangs or fails. The member has stepped back: it serves nothing, and counts as down.
@@ -25,6 +25,8 @@ export interface HealthReport {
   readonly overloaded?: boolean;
   /** True if one key or hash tag causes the overload. Only for members of release 11 or later. */
   readonly hotKey?: boolean;
+  /** The cores of its machine. Only for members of release 11 or later. */
+  readonly cores?: number;
 }
 
 /** A link of the member `from` that does not work, although the member `to` runs. */
@@ -78,6 +80,7 @@ export const healthMessages: MessageLayouts<HealthMessage> = {
       disk: optional(struct({ free: quantity, total: quantity })),
       overloaded: trailing(boolean),
       hotKey: trailing(boolean),
+      cores: trailing(u16),
     },
   ],
 };

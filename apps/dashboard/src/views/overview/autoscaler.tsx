@@ -6,7 +6,7 @@ import { Badge, Card } from '../../parts/layout.tsx';
 
 const weekdayAndTime = new Intl.DateTimeFormat('en-GB', { weekday: 'long', hour: '2-digit', minute: '2-digit' });
 
-export function Autoscaler({ scaling }: Pick<Status, 'scaling'>): VNode {
+export function Autoscaler({ scaling, idleCores }: Pick<Status, 'scaling' | 'idleCores'>): VNode {
   const { members, decision, decidedBy } = scaling;
   return (
     <Card title="Autoscaler" aside={modeOf(scaling)}>
@@ -24,7 +24,7 @@ export function Autoscaler({ scaling }: Pick<Status, 'scaling'>): VNode {
             </p>
           </>
         )}
-        {describeScaling(scaling, (inMs) => weekdayAndTime.format(Date.now() + inMs)).map((line) => (
+        {describeScaling(scaling, (inMs) => weekdayAndTime.format(Date.now() + inMs), idleCores).map((line) => (
           <p class="muted" key={line}>
             {asSentence(line)}
           </p>

@@ -26,7 +26,7 @@ export function Overview(props: ClusterViewProps): VNode {
         </div>
         <div class="stack wide">
           <Repair members={cluster.members} />
-          <Autoscaler scaling={status.scaling} />
+          <Autoscaler scaling={status.scaling} idleCores={status.idleCores} />
         </div>
       </div>
     </>

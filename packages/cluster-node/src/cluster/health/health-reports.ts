@@ -40,7 +40,7 @@ export class HealthReports {
     return this.#received.get(member)?.health;
   }
 
-  receive(from: string, { problems, reason, slow, overloaded, hotKey, disk }: HealthReport): void {
+  receive(from: string, { problems, reason, slow, overloaded, hotKey, disk, cores }: HealthReport): void {
     const health = {
       problems,
       ...(reason && { reason }),
@@ -48,6 +48,7 @@ export class HealthReports {
       ...(overloaded && { overloaded }),
       ...(hotKey && { hotKey }),
       ...(disk && { disk }),
+      ...(cores && { cores }),
     };
     this.#received.set(from, { health, at: this.#parts.clock.monotonicMs() });
     this.#unchecked.add(from);
@@ -91,9 +92,14 @@ export class HealthReports {
 
   #sendTo(member: string): void {
     const { peers } = this.#parts;
-    const { problems, reason, slow = false, overloaded, hotKey, disk } = this.#sent;
-    const cause = hotKey && this.#parts.handshake.knowsRelease(member, 11) && { hotKey };
-    peers.send(member, { type: 'health', problems, reason, slow, disk, ...(overloaded && { overloaded }), ...cause });
+    const { problems, reason, slow = false, overloaded = false, hotKey = false, disk, cores } = this.#sent;
+    const isKnown = this.#parts.handshake.knowsRelease(member, 11);
+    // A frame can omit only its last fields.
+    const last =
+      isKnown && cores !== undefined
+        ? { overloaded, hotKey, cores }
+        : overloaded && { overloaded, ...(isKnown && hotKey && { hotKey }) };
+    peers.send(member, { type: 'health', problems, reason, slow, disk, ...last });
     // The address is due whenever a report is: on a new connection, and again in case the frame was lost.
     this.#parts.redisAddresses.sendTo(member);
   }
@@ -107,6 +113,7 @@ function differs(now: MemberHealth, sent: MemberHealth): boolean {
     now.slow !== sent.slow ||
     now.overloaded !== sent.overloaded ||
     now.hotKey !== sent.hotKey ||
+    now.cores !== sent.cores ||
     hasOtherSpace
   );
 }

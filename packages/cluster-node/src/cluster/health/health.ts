@@ -16,6 +16,7 @@ import { HealthReports, type HealthReportsParts } from './health-reports.ts';
 import { hasSteppedBack, type HealthProblem, type MemberHealth } from './member-health.ts';
 
 interface HealthParts extends DiskProbeParts, HealthReportsParts, Uses<'failures' | 'log' | 'lag'> {
+  readonly cores?: number | undefined;
   readonly losses: { readonly ranges: readonly unknown[] };
   readonly membership: { healthChanged(): void };
   readonly stateOf: StateOf;
@@ -71,7 +72,7 @@ export class Health {
 
   /** Judges this member now, and tells the others if the result has changed. */
   judge(): void {
-    const { failures, losses, membership, traffic, work } = this.#parts;
+    const { cores, failures, losses, membership, traffic, work } = this.#parts;
     const before = this.own;
     const fault = this.#judgeDisk();
     const found = new Map<HealthProblem, string>();
@@ -87,6 +88,7 @@ export class Health {
       ...(work.isOverloaded && { overloaded: true }),
       ...(work.isOverloaded && (traffic.hotSpot()?.share ?? 0) >= hotShare && { hotKey: true }),
       ...(disk !== undefined && { disk }),
+      ...(cores !== undefined && { cores }),
     };
     this.#log(before);
     if (hasSteppedBack(before) !== this.hasSteppedBack) membership.healthChanged();

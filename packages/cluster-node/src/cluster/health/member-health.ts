@@ -17,6 +17,8 @@ export interface MemberHealth {
   readonly hotKey?: true;
   /** Absent if the member cannot query its disk. */
   readonly disk?: DiskSpace;
+  /** The cores of its machine. Absent if no further member can run there. */
+  readonly cores?: number;
 }
 
 /** True if the member serves nothing and counts as down, because its disk hangs or fails. */

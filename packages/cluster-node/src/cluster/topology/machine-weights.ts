@@ -19,11 +19,14 @@ const ownWeight = (id: string): string => `own=${id}`;
 /** The members of a machine without a rack have joined as if they were machines of their own. */
 const groupOf = (member: TopologyMember): string => `${machineOf(member)} ${rackOf(member)}`;
 
+/** True if two members are on one machine and in one rack. */
+export function hasSharedRack(members: Members): boolean {
+  return new Set(members.map(groupOf)).size < members.length;
+}
+
 /** True if a member that joins beside others gets a part of their weight. */
 export function dividesWeights(state: TopologyState): boolean {
-  return (
-    settingTextsOf(state, prefix).includes(divided) || new Set(state.members.map(groupOf)).size === state.members.length
-  );
+  return settingTextsOf(state, prefix).includes(divided) || !hasSharedRack(state.members);
 }
 
 /** Returns the members that divide one weight with a member at this place, which may be among them. */

@@ -12,7 +12,7 @@ import { stayingOwners } from './places.ts';
 /** With fewer racks, one of them has a majority of the voters. */
 const minRacks = 3;
 
-export function countMachines(members: readonly Pick<TopologyMember, 'address'>[]): number {
+function countMachines(members: readonly Pick<TopologyMember, 'address'>[]): number {
   return new Set(members.map(machineOf)).size;
 }
 
@@ -39,7 +39,7 @@ export function neighboursOf(
 }
 
 /** Returns the first two of these members that share a machine, but no rack. */
-function splitPair(members: readonly TopologyMember[]): readonly [TopologyMember, TopologyMember] | undefined {
+export function splitPair(members: readonly TopologyMember[]): readonly [TopologyMember, TopologyMember] | undefined {
   const first = new Map<string, TopologyMember>();
   for (const member of members) {
     const other = first.get(machineOf(member));
@@ -91,7 +91,7 @@ function machineProblem(state: TopologyState): RequestError | undefined {
 }
 
 /** Other clusters may change as they like: that of `kv start` is on one machine on purpose. */
-export function guardsMachines(state: TopologyState): boolean {
+function guardsMachines(state: TopologyState): boolean {
   return countMachines(state.members) < state.members.length && machineProblem(state) === undefined;
 }
 

@@ -2,7 +2,7 @@
 import type { Elastic, TopologyMember, TopologyState } from '@kv/wire';
 import { RequestError } from '../../base/errors.ts';
 import { memberOf } from '../../cluster/topology/first-topology.ts';
-import { dividesWeights, sharersOf, withDivision } from '../../cluster/topology/machine-weights.ts';
+import { dividesWeights, hasSharedRack, sharersOf, withDivision } from '../../cluster/topology/machine-weights.ts';
 import { neighboursOf } from '../../cluster/topology/machines.ts';
 
 type ElasticState = TopologyState & { readonly elastic: Elastic };
@@ -35,9 +35,17 @@ export function withNewMember(
   return { ...next, elastic, members: [...others, { ...member, weight }] };
 }
 
+/** True if a server at this address needs members that divide weights. A cluster of `kv init --per-machine` does not. */
+export function needsDivision(
+  members: readonly TopologyMember[],
+  joiner: Pick<TopologyMember, 'id' | 'address'>,
+): boolean {
+  return neighboursOf(members, joiner).length > 0 && !hasSharedRack(members);
+}
+
 /**
  * An older leader would not divide the weight, and an older member would count the machine's clock several times.
- * @param releaseOf returns undefined for a member that has not said hello
+ * @param releaseOf returns undefined for a member that is down, or has not said hello
  * @throws RequestError MEMBERS_TOO_OLD
  */
 export function checkUpgraded(

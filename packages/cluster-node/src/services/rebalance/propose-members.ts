@@ -98,8 +98,13 @@ function* changedInSteps(
   state: TopologyState,
   change: MemberChange,
 ): Steps<TopologyState> {
-  const isNew = change.kind === 'join' && change.instead === undefined && change.formerly === undefined;
-  if (isNew) checkUpgraded(state, change.member, (member) => handshake.lastReleaseOf(member));
+  // A server that returns has writes to hand back, and must not wait for an upgrade.
+  if (change.kind === 'join' && change.formerly === undefined) {
+    const members = state.members.filter(({ name }) => name !== change.instead);
+    const releaseOf = (id: string): number | undefined =>
+      answers(stateOf(id)) ? handshake.lastReleaseOf(id) : undefined;
+    checkUpgraded({ ...state, members }, change.member, releaseOf);
+  }
   try {
     return yield* strategies.changeMembers(state, change, stateOf);
   } catch (error) {

@@ -15,11 +15,12 @@ const [ample, tight, short] = [2_500_000, 1_150_000, 1_050_000];
 const free = new Map<TestMember, number>();
 
 /** Four members, and 400 kB in `default`. */
-async function start({ replicas = 3, keyOf = (number: number) => `key-${number}` } = {}) {
+async function start({ replicas = 3, keyOf = (number: number) => `key-${number}`, hosts = [] as string[] } = {}) {
   free.clear();
   cluster = await TestCluster.start({
     turn: () => setImmediate(),
     members: 4,
+    hosts,
     options: { storage: { memtableBytes: 8192, separateBytes: 2000 } },
     defaultKeyspace: { replicas },
     keyspaces: [{ name: 'empty', replicas: 3 }],
@@ -136,4 +137,17 @@ it('pauses a move before writes fail, says so everywhere, and goes on by itself'
   await cluster.elapseUntil(() => a.node?.topology.state.members.length === 3);
   expect(b.logged).toContain('move-resumed');
   expect(a.node?.status().waitingForRoom).toBeUndefined();
+});
+
+it('a new member leaves its share of a shared disk to the clients of its neighbour, and says so', async () => {
+  const [a] = await start({ hosts: ['a', 'b', 'c', 'd', 'a'] });
+  // A member without data would keep only 1,112,000 bytes of these.
+  const space = 1_120_000;
+  vi.spyOn(free, 'get').mockImplementation((member) => (member.address.startsWith('a:') ? space : undefined));
+  const joiner = await cluster.addMember();
+  await cluster.elapseUntil(() => a.node?.status().waitingForRoom?.includes('node-5') === true);
+  expect(joiner.node?.counters.copiedBytes).toBe(0);
+  vi.restoreAllMocks();
+  await cluster.elapseUntil(() => a.node?.plans.current().state === 'still');
+  expect(joiner.node?.counters.copiedBytes).toBeGreaterThan(0);
 });

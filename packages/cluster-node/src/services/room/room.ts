@@ -9,16 +9,15 @@ import { RequestError } from '../../base/errors.ts';
 import type { StateOf } from '../../base/member-state.ts';
 import { numberOfRange, type Range } from '../../base/range.ts';
 import type { Handlers } from '../../cluster/calls/handler.ts';
-import type { PeerRequests } from '../../cluster/calls/peer-requests.ts';
 import type { Service } from '../../cluster/service.ts';
 import { hasWholeCopy, isVacant } from '../../cluster/topology/places.ts';
 import { RingTopology } from '../../cluster/topology/ring-topology.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import { rangeBytes, type RangeBytesParts } from '../../replica/trees/range-bytes.ts';
+import { SharedDisk, type SharedDiskDependencies } from './shared-disk.ts';
 
-interface RoomParts extends OwnRoomParts, Uses<'diskSpace' | 'log' | 'timers'> {
+interface RoomParts extends OwnRoomParts, SharedDiskDependencies, Uses<'diskSpace' | 'log' | 'timers'> {
   readonly handBack: { readonly deletableBytes: number };
-  readonly peers: PeerRequests;
   readonly stateOf: StateOf;
 }
 
@@ -55,6 +54,7 @@ export class Room implements Service {
     },
   };
   readonly #parts: RoomParts;
+  readonly #disk: SharedDisk;
   /** The members that have paused incoming copies, including this one, and when they last reported it. */
   readonly #lacking = new Map<string, { readonly room: DiskRoom; readonly at: number }>();
   #announceAt = 0;
@@ -62,6 +62,7 @@ export class Room implements Service {
 
   constructor(parts: RoomParts) {
     this.#parts = parts;
+    this.#disk = new SharedDisk(parts);
   }
 
   /** False if this member cannot query its disk. It then checks no plan, and assumes that the others cannot query theirs either. */
@@ -71,7 +72,7 @@ export class Room implements Service {
 
   /** The reason why this member must receive no copy now; `undefined` if it has room. */
   get shortage(): string | undefined {
-    const room = ownRoom(this.#parts);
+    const room = ownRoom(this.#parts, this.#disk);
     return room === undefined || room.free >= room.kept ? undefined : `the receiver ${describeShortage(room)}`;
   }
 
@@ -85,8 +86,11 @@ export class Room implements Service {
     if (space === undefined) return 0;
     const isMoving = (topology().state.elastic?.moving.length ?? 0) > 0;
     const wasChecked = clock.monotonicMs() - this.#checkedAt < expectsMoveForMs;
-    const expectsMove = isMoving ? awaitsCopies(self, topology()) : wasChecked;
-    return (expectsMove ? ownRoom(this.#parts)?.kept : undefined) ?? failures.freeSpace.reserveOf(space);
+    // A neighbour may wait for the space of the copies that this member has given to it.
+    const expectsMove = isMoving
+      ? [self, ...this.#disk.neighbours].some((id) => awaitsCopies(id, topology()))
+      : wasChecked;
+    return (expectsMove ? ownRoom(this.#parts, this.#disk)?.kept : undefined) ?? failures.freeSpace.reserveOf(space);
   }
 
   /** True while copies wait for room on this member's disk. */
@@ -112,8 +116,9 @@ export class Room implements Service {
     const now = clock.monotonicMs();
     if (now < this.#announceAt) return;
     this.#announceAt = now + announceEveryMs;
+    this.#disk.tick();
     for (const [id, { at }] of this.#lacking) if (id !== self && now - at > lackingForMs) this.#lacking.delete(id);
-    const room = (topology().state.elastic?.moving.length ?? 0) > 0 ? ownRoom(this.#parts) : undefined;
+    const room = (topology().state.elastic?.moving.length ?? 0) > 0 ? ownRoom(this.#parts, this.#disk) : undefined;
     if (room === undefined || room.free >= room.kept || !awaitsCopies(self, topology())) {
       if (this.#lacking.delete(self)) log.info('move-resumed');
       return;
@@ -154,14 +159,15 @@ export class Room implements Service {
     const unchecked: string[] = [];
     const short: string[] = [];
     for (const { id, name } of next.members) {
-      const bytes = after.get(id) ?? 0;
-      if (bytes <= 0 || bytes <= (before.get(id) ?? 0)) continue;
+      const sharing = [id, ...this.#disk.neighboursOf(id)];
+      const onDisk = (growth: typeof after): number => sharing.reduce((sum, each) => sum + (growth.get(each) ?? 0), 0);
+      const bytes = onDisk(after);
+      if ((after.get(id) ?? 0) <= 0 || bytes <= 0 || bytes <= onDisk(before)) continue;
       const disk = reports.get(id)?.disk;
       if (disk === undefined || Number.isNaN(bytes)) unchecked.push(name);
       else if (bytes > spareOf(disk)) {
-        short.push(
-          `${name} would get about ${describeBytes(bytes)}, and has space for ${describeBytes(spareOf(disk))}`,
-        );
+        const who = sharing.length > 1 ? `the disk that ${name} shares` : name;
+        short.push(`${who} would get about ${describeBytes(bytes)}, and has space for ${describeBytes(spareOf(disk))}`);
       }
     }
     if (short.length === 0) return { unchecked };
@@ -210,7 +216,7 @@ export class Room implements Service {
     const now = this.#parts.clock.monotonicMs();
     this.#checkedAt = now;
     const sizes = await measureRanges(this.#parts, ranges, now + Math.min(askWithinMs, deadline - now) / 2);
-    const disk = ownRoom(this.#parts, this.#parts.handBack.deletableBytes);
+    const disk = ownRoom(this.#parts, this.#disk, this.#parts.handBack.deletableBytes);
     return { type: 'room-report', ...(disk !== undefined && { disk }), sizes };
   }
 }
@@ -278,20 +284,24 @@ function holdersOf(range: Range, topology: PlacedTopology): string[] {
 
 interface OwnRoomParts extends RangeBytesParts, Uses<'clock' | 'failures'> {}
 
-/** Moves leave this share of a member's space to clients, on top of the reserve of the storage engine. */
+/** Moves leave this share of the space of the members on a disk to clients, on top of the reserve of the storage engine. */
 const clientShare = 0.1;
 
 /**
  * Returns `undefined` if the disk cannot be queried.
  * @param deletableBytes counts as free
  */
-function ownRoom({ engine, failures }: Uses<'engine' | 'failures'>, deletableBytes = 0): DiskRoom | undefined {
+function ownRoom(
+  { engine, failures }: Uses<'engine' | 'failures'>,
+  { neighbourBytes }: SharedDisk,
+  deletableBytes = 0,
+): DiskRoom | undefined {
   const { space } = failures.freeSpace;
   if (space === undefined) return undefined;
   const { runBytes, valueBytes, segmentBytes } = engine.stats();
   const free = wholeBytes(space.free + deletableBytes);
   // The files of other programs do not count. A laptop whose disk is 95 % full has room for a small cluster.
-  const usable = runBytes + valueBytes + segmentBytes + free;
+  const usable = runBytes + valueBytes + segmentBytes + neighbourBytes + free;
   return { free, kept: wholeBytes(failures.freeSpace.reserveOf(space) + clientShare * usable) };
 }
 

@@ -39,8 +39,14 @@ const joinSchema = z.strictObject({
     .optional()
     .meta({ description: 'Default: that of `instead`, or the next `node-N` that is free.' }),
   address: z.string().refine(isAddress, { error: addressForm }),
-  weight: weightSchema.optional().meta({ description: 'Default: that of `instead`, or 1.' }),
-  rack: z.string().max(64).optional().meta({ description: 'Default: that of `instead`.' }),
+  weight: weightSchema
+    .optional()
+    .meta({ description: 'Default: that of `instead`, a part of the weight of its server, or 1.' }),
+  rack: z
+    .string()
+    .max(64)
+    .optional()
+    .meta({ description: 'Default: that of the other nodes on its server, or of `instead`.' }),
   dataCentre: z.string().max(64).optional().meta({ description: 'Default: that of `instead`, or the only one.' }),
   instead: z.string().optional().meta({
     description: 'Name of a node that is down for good: it is removed, and this one gets all that it had.',
@@ -48,6 +54,10 @@ const joinSchema = z.strictObject({
   formerly: z.string().regex(idForm).optional().meta({
     description:
       'The id of this server before healing removed it: it gets its weight, its rack and, if free, its name back.',
+  }),
+  beside: z.literal(true).optional().meta({
+    description:
+      'Its server has another node. Nodes before 0.11.0 refuse this field, because they could give that server two replicas of a key.',
   }),
   acceptDataLoss: z.boolean().optional().meta({ description: 'As `accept-data-loss` of `removeMember`.' }),
 });
@@ -164,7 +174,7 @@ export function addMemberRoutes(app: Hono<{ Bindings: HttpBindings }>, { member 
     if (!idForm.test(id)) throw new Problem('INVALID_PARAMETER', `an id is a UUID in lowercase, got ${id}`);
     const { timeoutMs, parameters } = readParameters(incoming, ['timeout', 'dry']);
     const isDry = booleanOf(parameters, 'dry');
-    const { instead, formerly, acceptDataLoss, ...asked } = await readJsonAs(incoming, joinSchema);
+    const { instead, formerly, acceptDataLoss, beside: _, ...asked } = await readJsonAs(incoming, joinSchema);
     const here = member();
     checkReachable(asked.address, here.status());
     if (!isDry) checkCallerRelease(incoming.headers['user-agent']);

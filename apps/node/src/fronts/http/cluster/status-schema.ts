@@ -213,6 +213,18 @@ export const statusSchema = z.object({
       reads: z.number().int().min(-1).optional().meta({
         description: 'The same for reads, where full disks and broken links are ignored. Absent if it does not differ.',
       }),
+      server: lostDomainSchema
+        .extend({
+          crowded: z
+            .array(z.object({ host: z.string(), nodes: z.number(), leave: z.array(z.string()) }))
+            .meta({ description: 'These servers, each with the nodes that must leave to mend it.' }),
+          tooFew: z.literal(true).optional().meta({ description: 'The cluster first needs another server.' }),
+        })
+        .optional()
+        .meta({
+          description:
+            'After the loss of any one server. Absent unless one of several servers has two replicas of a key.',
+        }),
       rack: lostDomainSchema.optional().meta({ description: 'After the loss of any one rack. Absent: no racks.' }),
       dataCentre: lostDomainSchema.optional().meta({ description: 'The same for any one data centre.' }),
       unspread: z
@@ -224,6 +236,13 @@ export const statusSchema = z.object({
         }),
     })
     .meta({ description: 'How many more nodes may be lost, whichever they are.' }),
+  idleCores: z
+    .array(z.object({ host: z.string(), cores: z.number(), nodes: z.array(z.string()), advised: z.number() }))
+    .optional()
+    .meta({
+      description:
+        'The servers that have cores for more nodes, each with its nodes and the advised number. Absent if there are none.',
+    }),
   dataCentres: z
     .array(dataCentreSchema)
     .readonly()
