@@ -129,11 +129,21 @@ export class RunBlocks {
       const number = index.blockFor(key);
       const start = index.position(number) - FILE_HEADER_BYTES;
       if (!within) return start;
-      const place = (block: EntriesBlock): number =>
-        start + (block.lowerBound(key) / block.count) * wholeBytes(index.pointer(number));
-      const block = this.block(index, number, from);
-      return block === undefined ? this.loadBlock(index, number, from as DiskReader, place) : place(block);
+      return this.inBlock(index, number, from, (block) => {
+        return start + (block.lowerBound(key) / block.count) * wholeBytes(index.pointer(number));
+      });
     });
+  }
+
+  /** Returns what `look` finds in a block. The block is valid only while `look` runs. */
+  inBlock<Found>(
+    index: BlockIndex,
+    number: number,
+    from: ReadFrom,
+    look: (block: EntriesBlock) => Found,
+  ): MaybePromise<Found> {
+    const block = this.block(index, number, from);
+    return block === undefined ? this.loadBlock(index, number, from as DiskReader, look) : look(block);
   }
 
   /** Bytes of all blocks of entries. */

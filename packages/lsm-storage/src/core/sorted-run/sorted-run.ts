@@ -5,7 +5,7 @@ import { CorruptionError } from '../base/errors.ts';
 import { andThen, type MaybePromise } from '../base/maybe-promise.ts';
 import { BlockFile } from '../block-file/block-file.ts';
 import type { BlockCache } from '../cache/block-cache.ts';
-import { ALL_KEYS, coversKey } from '../entries/key-ranges.ts';
+import { ALL_KEYS, coversKey, endsAfter } from '../entries/key-ranges.ts';
 import { type CursorStart, detached, type FoundEntry, type KeyRange } from '../entries/versioned-entry.ts';
 import { FILE_HEADER_BYTES, FRAGMENT_VERSION } from '../io/file-header.ts';
 import { MANIFEST_FILE } from '../io/file-names.ts';
@@ -18,6 +18,7 @@ import type { RunFooter, RunLoss } from '../ports/run-damage.ts';
 import type { StoragePorts } from '../ports/storage-ports.ts';
 import { examineRun } from './describe-run.ts';
 import type { EntriesBlock } from './entries-block.ts';
+import { bytesOfRange } from './range-bytes.ts';
 import { readRanges, type StoredRanges } from './ranges-block.ts';
 import { RunBlocks } from './run-blocks.ts';
 import { RunCursor } from './run-cursor.ts';
@@ -105,15 +106,20 @@ export class SortedRun {
   }
 
   /**
-   * Estimates the bytes on disk of a key range, counting values in value files by their average. It is exact to a
-   * block, or to an entry if the run has such values, because one block may point to many megabytes.
+   * Estimates the bytes on disk of a key range, with its values in value files. Without such values it reads no block, and
+   * is exact to a block.
    */
   approximateBytes(range: KeyRange, source: ReadFrom): MaybePromise<number> {
-    const { references } = this.description;
+    const { references, smallestKey, largestKey } = this.description;
     const { entriesBytes } = this.#blocks;
     if (entriesBytes === 0) return 0;
-    return andThen(this.entriesBytesIn(range, references.length > 0, source), (bytes) => {
-      return bytes + Math.round((referencedBytes(this.description) * bytes) / entriesBytes);
+    if (references.length === 0) return this.entriesBytesIn(range, false, source);
+    const allValueBytes = referencedBytes(this.description);
+    const hasAll =
+      compareBytes(range.from, smallestKey) <= 0 && (range.to === undefined || endsAfter(range.to, largestKey));
+    if (hasAll) return entriesBytes + allValueBytes;
+    return andThen(bytesOfRange(this.#blocks, range, source), ({ runBytes, valueBytes }) => {
+      return Math.round(runBytes + Math.min(valueBytes, allValueBytes));
     });
   }
 
