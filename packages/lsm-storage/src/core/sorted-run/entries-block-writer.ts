@@ -33,11 +33,19 @@ export class EntriesBlockWriter {
   /**
    * True if the entries with inline values reach `inlineBytes`, or all entries reach `bytes`, which may be larger. A
    * lookup reads a whole block for one entry, which favours small blocks. But entries with value pointers are small and
-   * nearly always cached, and larger blocks of them compress and search better.
+   * nearly always cached, and larger blocks of them compress and search better. The common prefix does not count: a long
+   * one would fill each block with its first key, and the index would repeat it for every key.
    */
   isFull(inlineBytes: number, bytes: number): boolean {
-    const inline = this.#inlineBytes - this.#prefixLength * Math.max(0, this.#inlineCount - 1);
-    return inline >= inlineBytes || this.bytes >= bytes;
+    const inline = this.#inlineBytes - this.#prefixLength * this.#inlineCount;
+    return inline >= inlineBytes || this.bytes - this.#prefixLength >= bytes;
+  }
+
+  /** True if this key shortens the common prefix so much that the other entries grow by more than `bytes`. */
+  isInflatedBy(key: Uint8Array, bytes: number): boolean {
+    const repeats = this.count - 1;
+    if (repeats <= 0 || this.#prefixLength * repeats <= bytes) return false;
+    return (this.#prefixLength - sharedPrefixLength(this.firstKey as Uint8Array, key)) * repeats > bytes;
   }
 
   get firstKey(): Uint8Array | undefined {

@@ -114,10 +114,12 @@ export class RunWriter {
    */
   add(entry: VersionedEntry, value: VersionedEntry['value'] = entry.value): void {
     const placed: RunEntry = { key: entry.key, meta: entry.meta, deadline: entry.deadline, value: this.#placed(value) };
+    const maxBytes = POINTERS_FACTOR * this.#plan.blockBytes;
+    if (this.#block.isInflatedBy(placed.key, maxBytes)) this.#finishBlock();
     this.#summary.add(placed);
     this.#pagesWriter.addKey(placed.key);
     this.#block.add(placed);
-    if (this.#block.isFull(this.#blockBytes, POINTERS_FACTOR * this.#plan.blockBytes)) this.#finishBlock();
+    if (this.#block.isFull(this.#blockBytes, maxBytes)) this.#finishBlock();
   }
 
   /** Ranges must be sorted and disjoint. They apply only to older runs. */
