@@ -3,7 +3,7 @@ import { base } from '../../vitest.config.base.mts';
 
 export default mergeConfig(base, {
   test: {
-    include: ['docs/{calls,durability,backup,integration}.md'],
+    include: ['docs/{calls,durability,erasure,backup,integration}.md'],
     setupFiles: ['src/testing/plain-memory.ts'],
   },
 });

@@ -124,6 +124,7 @@ export class DiskWatch {
       page: (run, page) => inner.page(run, page),
       ...(loadPage && { loadPage: (run, page) => this.#time('read', path, loadPage(run, page)) }),
       ...(loadPageKeys && { loadPageKeys: (run) => this.#time('read', path, loadPageKeys(run)) }),
+      ...(inner.erase && { erase: inner.erase.bind(inner) }),
       copyTo: (to, openings) => inner.copyTo(to, openings),
       openCopy: (copy) => inner.openCopy(copy),
       close: () => this.#time('sync', path, inner.close()),

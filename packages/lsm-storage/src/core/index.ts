@@ -24,6 +24,13 @@ export {
   type ScanRange,
 } from './entries/entry.ts';
 export type { KeyRange } from './entries/versioned-entry.ts';
+export type {
+  EraseOptions,
+  ErasureCut,
+  ErasureObstacle,
+  ErasureProgress,
+  ErasureReport,
+} from './erasure/erase-options.ts';
 export type { ReadOptions } from './io/read-queue.ts';
 export type { JobPorts } from './jobs/flush.ts';
 export { runJob } from './jobs/run-job.ts';

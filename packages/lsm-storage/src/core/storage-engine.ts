@@ -18,6 +18,8 @@ import { GROUP_BYTES } from './commit-log/frame.ts';
 import { GroupCommit } from './commit-log/group-commit.ts';
 import { GroupLog } from './commit-log/group-log.ts';
 import type { Applied, Decide, Offered } from './entries/entry.ts';
+import type { EraseOptions, ErasureReport } from './erasure/erase-options.ts';
+import { Erasure } from './erasure/erasure.ts';
 import { LOCK_FILE } from './io/file-names.ts';
 import { type ReadOptions, ReadQueue } from './io/read-queue.ts';
 import { ReadsUnderWay } from './io/reads-under-way.ts';
@@ -51,6 +53,8 @@ export class StorageEngine extends StoreReads {
   readonly keptLog: KeptLog;
   /** Verifies the checksums of all files in short steps, for a pass in the background. */
   readonly scrub: Scrub;
+  /** For the simulator, with no guarantee. Programs call {@link StorageEngine.erase}. */
+  readonly erasure: Pick<Erasure, 'steps' | 'erase'>;
   protected override readonly clock: StorageClock;
   protected override readonly underWay: ReadsUnderWay = new ReadsUnderWay();
   protected override readonly readQueue: ReadQueue;
@@ -109,6 +113,16 @@ export class StorageEngine extends StoreReads {
     const logging = (this.#groupLog = new GroupLog({ log, clock, commits }, options));
     const [assertWritable, endSegment] = [() => this.#assertWritable(), () => logging.endSegment()];
     this.keptLog = new KeptLog({ log, underWay, assertWritable, endSegment });
+    this.erasure = new Erasure({
+      ...{ ...ports, store, log, reader, underWay, assertWritable },
+      maintenance: this.#maintenance,
+      memtableBytes: options.memtableBytes,
+      logged: async () => {
+        await this.#writer.waiting();
+        // The writer of a refused write learns of it.
+        await this.#commits.barrier().catch(() => undefined);
+      },
+    });
     this.#commits = new GroupCommit(
       {
         nextTurn: clock.nextTurn?.bind(clock),
@@ -254,6 +268,18 @@ export class StorageEngine extends StoreReads {
   }
 
   /**
+   * Removes from all files of the store the keys and values that were deleted, replaced or expired before the call.
+   * Tombstones with a meta stay until `purge.rules` releases them. Reads and writes continue.
+   *
+   * Check `complete` in the report: a lack of room, corruption, and files that must stay do not reject the call. It
+   * fails with `CLOSED` if the store is closed meanwhile. The next call does not repeat the finished steps.
+   */
+  async erase(options: EraseOptions = {}): Promise<ErasureReport> {
+    this.#assertWritable();
+    return this.erasure.erase(options);
+  }
+
+  /**
    * Estimates the bytes on disk of a key range, to within a block of each run. Memtables are not counted. `to` is
    * `undefined` for no end.
    */
@@ -374,7 +400,8 @@ export class StorageEngine extends StoreReads {
   /** Returns the memtable for a new group, and starts a new one if the active one is full. */
   #memtableFor(nextSequence: number): Memtable {
     const { active } = this.#store.current;
-    return active.bytes < this.#options.memtableBytes ? active : this.#store.addMemtable(nextSequence);
+    const isFull = active.bytes >= this.#options.memtableBytes || this.#maintenance.hasManySegments;
+    return isFull ? this.#store.addMemtable(nextSequence) : active;
   }
 
   async #close(): Promise<void> {

@@ -96,6 +96,10 @@ class WorkerManifest implements Manifest {
     return this.#call('commit', edit);
   }
 
+  erase(): Promise<void> {
+    return this.#call('erase');
+  }
+
   copyTo(path: string, openings?: readonly Opening[]): Promise<void> {
     return this.#call('copyTo', path, openings);
   }

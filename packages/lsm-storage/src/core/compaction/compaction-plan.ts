@@ -25,6 +25,13 @@ export interface CompactionPlan {
   readonly optional?: boolean;
   /** The damaged part to remove from the single input. */
   readonly cut?: RunLoss;
+  /**
+   * Sorted ranges that have all entries and range tombstones of the newer inputs. A merge leaves the other files of the
+   * oldest input as they are. Default: it goes by the key bounds of the files.
+   */
+  readonly changed?: readonly KeyRange[];
+  /** The new window of the single fragment in `files`. Default: a rewrite keeps the window. */
+  readonly window?: KeyRange;
 }
 
 export interface RangeDeleted {

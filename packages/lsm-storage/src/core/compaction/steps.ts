@@ -9,7 +9,7 @@
 
 import { compareBytes } from '../base/bytes.ts';
 import { firstIndexWhere } from '../base/search.ts';
-import { ALL_KEYS, earlierEnd, endsAfter } from '../entries/key-ranges.ts';
+import { ALL_KEYS, clipRanges, earlierEnd, endsAfter } from '../entries/key-ranges.ts';
 import type { KeyRange } from '../entries/versioned-entry.ts';
 import { bytesOf, filesOf, largestBytesOf, type RunOutline } from '../manifest/run-outline.ts';
 import type { RunDescription } from '../ports/manifest.ts';
@@ -105,8 +105,13 @@ function* mergeSteps(plan: CompactionPlan, currentRuns: () => readonly RunOutlin
     const window = windowFrom(from, baseAhead, newer, workOf);
     const base = baseAhead.filter((file) => overlaps(file, window));
     const above = newer.flatMap(filesOf).filter((file) => overlaps(file, window));
-    if (above.length > 0 || base.some(mayShrink) || relocatedBytes(plan.relocate, base) > 0) {
-      const removed = [...passedFiles(newer, window.to), ...base];
+    const passed = passedFiles(newer, window.to);
+    const hasWork =
+      plan.changed === undefined
+        ? above.length > 0 || base.some(mayShrink) || relocatedBytes(plan.relocate, base) > 0
+        : above.length > 0 && (passed.length > 0 || clipRanges(plan.changed, window).length > 0);
+    if (hasWork) {
+      const removed = [...passed, ...base];
       yield { inputs: [...above, ...base], removed, window, firstSequence, lastSequence, oldest: plan.oldest };
     }
     from = window.to;

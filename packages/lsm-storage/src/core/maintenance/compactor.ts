@@ -22,7 +22,7 @@ import { monotonicMsOf, type StorageClock } from '../ports/clock.ts';
 import type { Run } from '../sorted-run/run.ts';
 import { DamagedRuns } from './damaged-runs.ts';
 import { Estimates } from './estimates.ts';
-import { PlanRunner, type PlanRunnerDependencies } from './plan-runner.ts';
+import { type PlanControl, PlanRunner, type PlanRunnerDependencies } from './plan-runner.ts';
 
 /** A store that is never idle frees the space of range deletions this often. */
 const OVERDUE_MS = 30_000;
@@ -37,6 +37,18 @@ export interface CompactorDependencies extends PlanRunnerDependencies {
   readonly findRoom: (bytes: number) => Promise<boolean>;
 }
 
+/** The caller of {@link Compactor.inTurn}. */
+export interface Guest extends Pick<PlanControl, 'cancelled' | 'progressed'> {
+  /** While this is true, no compaction is paced. */
+  isHurried(): boolean;
+  /** The rate of its plan while no other work waits. */
+  bytesPerSecond(): number;
+  /** Waits for other compactions. It throws to give up the turn. */
+  until(work: Promise<unknown>): Promise<void>;
+  /** Throws to end the plan. */
+  betweenSteps(): void;
+}
+
 export class Compactor {
   readonly runner: PlanRunner;
   readonly estimates: Estimates;
@@ -48,8 +60,9 @@ export class Compactor {
   #stopped = false;
   /** The calls that wait for compactions. */
   #waiting = 0;
-  /** The calls of `exclusively` that wait for their turn. */
+  /** The calls of `exclusively` and `inTurn` that wait for their turn. */
   #waitingForTurn = 0;
+  #guest: Guest | undefined;
   /** Limits the disk space of compactions after a larger one ran out of space. */
   #maxBytes = Infinity;
   /** Limits the plans of idle work after a larger one had to give way, until the store is quiet. */
@@ -100,7 +113,7 @@ export class Compactor {
   }
 
   get isAwaited(): boolean {
-    return this.#waiting > 0;
+    return this.#waiting > 0 || this.#guest?.isHurried() === true;
   }
 
   /** The time of the next check for expired entries, or `Infinity` if no entry has a deadline. */
@@ -148,10 +161,11 @@ export class Compactor {
   async exclusively(planners: readonly (() => CompactionPlan)[]): Promise<void> {
     this.#waitingForTurn++;
     try {
-      await this.#idle();
+      while (this.#running !== undefined) await this.#waitFor(this.#running);
     } finally {
       this.#waitingForTurn--;
     }
+    if (this.#stopped) throw closed();
     // Fail before the first change. Each plan is made again in its turn, because a rewrite renumbers its run.
     for (const planned of planners) planned();
     let done = 0;
@@ -164,6 +178,35 @@ export class Compactor {
     await this.#waitFor(running);
     if (done === planners.length) return;
     throw this.#stopped || this.#failure === undefined ? closed() : this.#failure;
+  }
+
+  /**
+   * Runs one plan of long background work. The compactions that are due go first. Calls must not overlap.
+   * @param planned called while no compaction runs
+   */
+  async inTurn(planned: () => Promise<CompactionPlan | undefined>, guest: Guest): Promise<void> {
+    this.#guest = guest;
+    try {
+      this.keepUp();
+      if (this.#running !== undefined) await guest.until(Promise.race([this.#running, this.runner.nextEdit()]));
+      this.#waitingForTurn++;
+      try {
+        while (this.#running !== undefined) await guest.until(this.#running);
+      } finally {
+        this.#waitingForTurn--;
+      }
+      if (this.#stopped) throw closed();
+      const work = planned().then((plan) => plan && this.#run(plan, guest));
+      // The owner of the store learns of damage from the failure.
+      const noteDamage = (error: unknown): void => {
+        if (error instanceof CorruptionError) this.#failure = error;
+      };
+      await this.#start(() => work.catch(noteDamage));
+      await work;
+    } finally {
+      this.#guest = undefined;
+      this.keepUp();
+    }
   }
 
   /** Resolves when no compaction is needed any more, except those that wait for a checkpoint or a reader. */
@@ -185,16 +228,13 @@ export class Compactor {
   }
 
   async #manual(planned: () => CompactionPlan | undefined): Promise<void> {
-    await this.#idle();
+    // No `await` may come between this loop and the start, or another caller could start too.
+    while (this.#running !== undefined) await this.#waitFor(this.#running);
+    if (this.#stopped) throw closed();
     const plan = planned();
     if (plan === undefined) return;
     await this.#waitFor(this.#start(() => this.#attempt(plan)));
     if (this.#failure !== undefined) throw this.#failure;
-  }
-
-  async #idle(): Promise<void> {
-    while (this.#running !== undefined) await this.#waitFor(this.#running);
-    if (this.#stopped) throw closed();
   }
 
   /** Adds no delay to `running`, so that the caller can start its work before any other does. */
@@ -401,18 +441,26 @@ export class Compactor {
   }
 
   /** Merges the tiers of newer runs between the steps of the plan, so that a long plan does not hold up flushes. */
-  #run(plan: CompactionPlan): Promise<boolean> {
+  #run(plan: CompactionPlan, guest?: Guest): Promise<boolean> {
     const inputs = this.#use.store.runs.filter(({ number }) => plan.inputs.includes(number));
     const lastSequence = Math.max(...inputs.map((run) => run.lastSequence));
-    const cancelled = (): boolean => this.#stopped || this.#isGivingWay;
+    const cancelled = (): boolean => this.#stopped || this.#isGivingWay || guest?.cancelled() === true;
     const betweenSteps = async (): Promise<void> => {
       while (!cancelled()) {
         const tier = this.#planTier(lastSequence);
-        if (tier === undefined) return;
+        if (tier === undefined) return guest?.betweenSteps();
         await this.#run(tier);
       }
     };
-    return this.runner.run(plan, { cancelled, betweenSteps });
+    const bytesPerSecond = (): number => {
+      const isAlone = !this.isAwaited && !this.#use.budget.isShort && this.#planTier(lastSequence) === undefined;
+      return guest !== undefined && isAlone ? guest.bytesPerSecond() : Infinity;
+    };
+    return this.runner.run(plan, {
+      cancelled,
+      betweenSteps,
+      ...(guest && { bytesPerSecond, progressed: guest.progressed }),
+    });
   }
 
   #noteHeldTombstones(mergedSequence: number | undefined): void {

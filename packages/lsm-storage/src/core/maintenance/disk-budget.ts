@@ -37,6 +37,11 @@ export class DiskBudget {
     return Math.max(this.#freeBytes(), this.#use.reserve.bytes);
   }
 
+  /** The free space for work that must not fill the disk. */
+  get unreservedBytes(): number {
+    return this.#use.reserve.isReleased ? 0 : this.#freeBytes();
+  }
+
   get isShort(): boolean {
     const { store, reserve, memtableBytes } = this.#use;
     return reserve.isReleased || isSpaceShort(store, memtableBytes, this.#freeBytes());
@@ -45,9 +50,8 @@ export class DiskBudget {
   /** The free space above the level at which work is refused; negative below it. `Infinity` unless space is short. */
   get spareBytes(): number {
     if (!this.isShort) return Infinity;
-    const { store, reserve, memtableBytes, neededBytes } = this.#use;
-    const freeBytes = reserve.isReleased ? 0 : this.#freeBytes();
-    return freeBytes - Math.max(neededBytesOf(store, memtableBytes), neededBytes?.() ?? 0);
+    const { store, memtableBytes, neededBytes } = this.#use;
+    return this.unreservedBytes - Math.max(neededBytesOf(store, memtableBytes), neededBytes?.() ?? 0);
   }
 
   get workingBytes(): number {

@@ -52,6 +52,8 @@ export class Flusher {
   #newestSegment = 0;
   /** See {@link Flusher.whenFlushed}. */
   #watched: { readonly memtable: Memtable; readonly flushed: () => void } | undefined;
+  /** See {@link Flusher.retireLogWith}. Has the number of the newest segment at that call. */
+  readonly #retiring: WeakMap<Memtable, number> = new WeakMap();
 
   constructor(dependencies: FlusherDependencies) {
     this.#use = dependencies;
@@ -110,6 +112,11 @@ export class Flusher {
    */
   whenFlushed(memtable: Memtable, flushed: () => void): void {
     this.#watched = { memtable, flushed };
+  }
+
+  /** Makes the flush of the active memtable remove all segments that exist now, even if that memtable is empty. */
+  retireLogWith(active: Memtable): void {
+    this.#retiring.set(active, this.#use.log.nextSegment - 1);
   }
 
   /** Flushes all immutable memtables, or only until `isEnough` returns true. Throws the error that prevents it. */
@@ -181,7 +188,8 @@ export class Flusher {
     const { store, log, jobs } = this.#use;
     // Without later writes, the flushed segment is the newest, which is never removed. If it is large, start another.
     const isLast = store.current.active.size === 0;
-    if (isLast && log.bytes >= this.#use.spareLogBytes) await this.#replaceNewest(memtables[0] as Memtable);
+    const isRetiring = memtables.some((memtable) => this.#retiring.has(memtable));
+    if (isRetiring || (isLast && log.bytes >= this.#use.spareLogBytes)) await this.#replaceNewest(memtables);
     const filled = memtables.filter(({ size }) => size > 0);
     const added = filled.length === 0 ? undefined : await this.#write(jobs.planFlush(filled), filled);
     this.counts.flushedBytes += (added?.run.bytes ?? 0) + (added?.valueFile?.bytes ?? 0);
@@ -211,15 +219,16 @@ export class Flusher {
       return (await jobs.run(job, this)).added;
     } catch (error) {
       if (!isDamage(error) || memtable === undefined || older.length > 0) throw error;
-      await this.#replaceNewest(memtable);
+      await this.#replaceNewest([memtable]);
       // The second attempt uses new file numbers, because the files of the first may still exist.
       return flushMemtable(memtable, jobs.planFlush([memtable]), jobs.portsFor(this));
     }
   }
 
-  async #replaceNewest({ segments, lastSequence }: Memtable): Promise<void> {
-    const last = segments.at(-1);
-    if (last !== undefined) this.#newestSegment = await this.#use.log.ensureSegmentAfter(last, lastSequence + 1);
+  async #replaceNewest(memtables: readonly Memtable[]): Promise<void> {
+    const last = Math.max(...memtables.flatMap((each) => [each.segments.at(-1) ?? 0, this.#retiring.get(each) ?? 0]));
+    const { lastSequence } = memtables[0] as Memtable;
+    if (last > 0) this.#newestSegment = await this.#use.log.ensureSegmentAfter(last, lastSequence + 1);
   }
 
   cancelled(): boolean {

@@ -48,7 +48,7 @@ export class JobRunner {
       kind: 'flush',
       segments: memtables.toReversed().flatMap((memtable) => memtable.segments),
       plan: this.#planRun(oldest.firstSequence, newest.lastSequence),
-      disposal: this.#disposal(this.#use.store.current.runs.length === 0),
+      disposal: this.disposal(this.#use.store.current.runs.length === 0),
     };
   }
 
@@ -67,7 +67,7 @@ export class JobRunner {
       relocated: moving.flatMap((file) => store.values.descriptionOf(file) ?? []),
       deleted: mergeRanges(newer.map((run) => clipRanges(run.ranges, window))),
       plan: this.#planRun(firstSequence, lastSequence),
-      disposal: this.#disposal(step.oldest),
+      disposal: this.disposal(step.oldest),
       bytesPerSecond: this.#rateOf(plan),
       ...(plan.cut !== undefined && { cut: { ...plan.cut, footer: first.footer, tombstones: first.ranges } }),
       ...(isFragment && { step: await this.#planStep(plan, step, fragmentBytes) }),
@@ -85,10 +85,10 @@ export class JobRunner {
       // A damaged index must not stop the merge that replaces it. The job skips the keys before the window.
       starts.push(await position.catch(() => FILE_HEADER_BYTES));
     }
-    const restEnd = this.#fileOf(inputs.at(-1) as RunDescription).window.to;
+    const restEnd = (plan.window ?? this.#fileOf(inputs.at(-1) as RunDescription).window).to;
     // A rewrite keeps the windows of its inputs. Beyond them, a newer run may still have writes of the same sequences.
     const inherited = { from: this.#fileOf(inputs[0] as RunDescription).window.from, to: restEnd };
-    const outputWindow = plan.files === undefined ? this.#mergedWindow(step) : inherited;
+    const outputWindow = plan.files === undefined ? this.#mergedWindow(step) : (plan.window ?? inherited);
     return { window, outputWindow, restEnd, starts, fragmentBytes, numbers };
   }
 
@@ -159,7 +159,8 @@ export class JobRunner {
     return { run: store.takeFileNumber(), valueFile: store.takeFileNumber() };
   }
 
-  #disposal(oldest: boolean): Disposal {
+  /** Says which entries a job that begins now may drop. */
+  disposal(oldest: boolean): Disposal {
     const versionAt = this.#options.purge?.versionAt ?? { offset: 0, length: 0 };
     return { oldest, now: this.#use.clock.now(), purge: { versionAt, rules: this.#rules() } };
   }

@@ -20,6 +20,10 @@ import type { Reserve } from './reserve.ts';
 const SPARE_LOG_BYTES = 1024 * 1024;
 /** The reserve is resized after this much log growth, because the disk may fill before the first flush ends. */
 const RESERVED_LOG_BYTES = 4 * 1024 * 1024;
+/** Each opening that writes adds a segment to the memtable, and each later opening reads them all until a flush. */
+export const MAX_SEGMENTS = 16;
+/** The disk space that a flush takes beyond its entries, mostly for the edit of the manifest. */
+const FLUSH_OVERHEAD_BYTES = 1024 * 1024;
 
 export interface MaintenanceDependencies extends Omit<StoragePorts, 'manifest'> {
   readonly store: Store;
@@ -39,6 +43,7 @@ export class Maintenance {
   readonly pressure: BackPressure;
   readonly reserve: Reserve;
   readonly budget: DiskBudget;
+  readonly jobs: JobRunner;
   readonly #use: MaintenanceDependencies;
   readonly #reclaimer: Reclaimer;
   /** The size of the log when the reserve was last resized. */
@@ -54,7 +59,7 @@ export class Maintenance {
     const budget = new DiskBudget({ ...dependencies, reserve, memtableBytes });
     this.budget = budget;
     const dropped = new DroppedValues(fileSystem, store, hasDroppedValues);
-    const jobs = new JobRunner(dependencies, options);
+    const jobs = (this.jobs = new JobRunner(dependencies, options));
     const findRoom = (bytes = 0): Promise<boolean> => this.findRoom(bytes);
     this.flusher = new Flusher({
       ...{ store, log, jobs, clock, commits, findRoom },
@@ -87,8 +92,18 @@ export class Maintenance {
     });
   }
 
+  /** True if the active memtable should be flushed early. On a full disk that flush would end the kept logs. */
+  get hasManySegments(): boolean {
+    const { segments, bytes } = this.#use.store.current.active;
+    return segments.length >= MAX_SEGMENTS && this.budget.unreservedBytes > bytes + FLUSH_OVERHEAD_BYTES;
+  }
+
   /** Starts the work that a newly opened store needs. */
   begin(): void {
+    if (this.hasManySegments) {
+      this.switchMemtable();
+      this.flusher.keepUp();
+    }
     this.compactor.keepUp();
     this.#reclaimer.written();
     this.#changed();
@@ -120,6 +135,19 @@ export class Maintenance {
   switchMemtable(): void {
     const nextSequence = this.#use.commits().closeOpen();
     if (this.#use.store.current.active.size > 0) this.#use.store.addMemtable(nextSequence);
+  }
+
+  /** Flushes all writes so far, and replaces all segments that exist now. A failed removal is left to the log. */
+  async retireLog(): Promise<void> {
+    const { store, commits } = this.#use;
+    const { active } = store.current;
+    this.flusher.retireLogWith(active);
+    store.addMemtable(commits().closeOpen());
+    // The writer of a refused write learns of it, and the flush leaves it out.
+    await commits()
+      .barrier()
+      .catch(() => undefined);
+    await this.flusher.finish(() => !store.current.memtables.includes(active));
   }
 
   /**

@@ -31,6 +31,9 @@ export interface PlanControl {
   cancelled(): boolean;
   /** May run other plans, on runs that are newer than all inputs of this one. */
   betweenSteps(): Promise<void>;
+  /** A further limit of the rate. */
+  readonly bytesPerSecond?: (() => number) | undefined;
+  readonly progressed?: ((progress: CompactionProgress) => void) | undefined;
 }
 
 /** A plan that has begun. */
@@ -162,7 +165,11 @@ export class PlanRunner {
     try {
       const job = await jobs.planCompaction(plan, step, fragmentBytes);
       const bytesPerSecond = (): number => {
-        const rate = Math.min(job.bytesPerSecond || Infinity, pace.bytesPerSecond());
+        const rate = Math.min(
+          job.bytesPerSecond || Infinity,
+          pace.bytesPerSecond(),
+          control.bytesPerSecond?.() ?? Infinity,
+        );
         return rate === Infinity ? 0 : rate;
       };
       const result = await jobs.run(job, { cancelled: () => control.cancelled(), progressed, bytesPerSecond });
@@ -208,6 +215,7 @@ export class PlanRunner {
   /** An exception from `onCompaction` must not fail the compaction. */
   #report(progress: CompactionProgress): void {
     this.#underWay = progress.stage === 'begun' || progress.stage === 'running' ? progress : undefined;
+    this.#pass?.control.progressed?.(progress);
     try {
       this.#options.onCompaction?.(progress);
     } catch (cause) {

@@ -136,6 +136,11 @@ export interface Manifest {
    * retried. After any other failure, the durable state is unknown until the next `load`.
    */
   commit(edit: ManifestEdit): Promise<void>;
+  /**
+   * Durably removes all traces of deleted rows from the manifest's files. It changes no state, and no `commit` runs
+   * meanwhile. A manifest that keeps no such traces leaves this method out.
+   */
+  erase?(): Promise<void>;
   /** Writes and syncs a copy of the current manifest at a new path, with other `openings` if they are given. */
   copyTo(path: string, openings?: readonly Opening[]): Promise<void>;
   /** Opens such a copy read-only, without changing the disk. The copy must be closed separately. */

@@ -63,7 +63,10 @@ export async function findFiles(fileSystem: FileSystem, state: ManifestState): P
 }
 
 /** True if a damaged run or value file belongs to the store: its header still has the right kind or number. */
-export async function isOwn(fileSystem: FileSystem, { path, kind, number }: BlockFileName): Promise<boolean> {
+export async function isOwn(
+  fileSystem: FileSystem,
+  { path, kind, number }: Pick<BlockFileName, 'path' | 'kind' | 'number'>,
+): Promise<boolean> {
   const header = await readHeader(fileSystem, path);
   return mayBeOwn(kind, number, header) || numberIn(header) === number;
 }

@@ -150,6 +150,18 @@ export class Store {
     return this.#lifetimes.obsoleteBytes;
   }
 
+  /** The numbers of the live files, and of the obsolete files that readers still use. */
+  heldFiles(): Set<number> {
+    return new Set(
+      this.#lifetimes.parts().flatMap((part) => (part instanceof Memtable ? [] : part.description.number)),
+    );
+  }
+
+  /** No file has this number or a higher one. */
+  get nextFileNumber(): number {
+    return this.#nextFileNumber;
+  }
+
   /** Returns a number that no file has had. */
   takeFileNumber(): number {
     return this.#nextFileNumber++;

@@ -47,6 +47,14 @@ class ManifestFile extends SqliteManifest {
     });
   }
 
+  override erase(): Promise<void> {
+    return this.#findingShortage(async () => {
+      await super.erase();
+      // SQLite does not sync the truncation of its log, so a crash could bring the old pages back.
+      await syncFile(resolve(this.#directory, `${MANIFEST_FILE}-wal`));
+    });
+  }
+
   async #findingShortage<T>(work: () => Promise<T>): Promise<T> {
     try {
       return await work();

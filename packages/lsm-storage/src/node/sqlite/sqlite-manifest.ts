@@ -74,6 +74,9 @@ export interface SqliteManifestOptions {
   readonly openCopy: (path: string) => Promise<SqliteManifest>;
 }
 
+/** `VACUUM` builds its temporary copy in memory for a database up to this size. */
+const MAX_BYTES_IN_MEMORY = 64 * 1024 * 1024;
+
 interface Checksums {
   readonly runs: RowChecksums;
   readonly valueFiles: RowChecksums;
@@ -139,6 +142,20 @@ export class SqliteManifest implements Manifest {
     }
     this.#checksums = checksums;
     this.#swept = true;
+  }
+
+  /** `secure_delete` is not enough: SQLite also leaves copies of rows in a page when it moves them to another. */
+  async erase(): Promise<void> {
+    await this.#copying;
+    guarded(() => {
+      const sizeOf = (name: string): number => Number(this.#database.pragma(name, { simple: true }));
+      // The system's temporary directory may be read-only, as in a container.
+      const isSmall = sizeOf('page_count') * sizeOf('page_size') <= MAX_BYTES_IN_MEMORY;
+      this.#database.pragma(`temp_store = ${isSmall ? 'MEMORY' : 'FILE'}`);
+      this.#database.exec('VACUUM');
+      this.#database.pragma('wal_checkpoint(TRUNCATE)');
+    });
+    await this.#options.afterCommit?.(this.#database);
   }
 
   async copyTo(path: string, openings?: readonly Opening[]): Promise<void> {
