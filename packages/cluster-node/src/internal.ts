@@ -68,6 +68,8 @@ export type { KeyspaceTotals } from './services/activity/traffic-meter.ts';
 export { BackupBarrier, type CopyUnderWay } from './services/backup/backup-barrier.ts';
 export { replayLog, storedDataCentres, type StoredKeyspace } from './services/backup/stored-values.ts';
 export { HintStore } from './services/handoff/hint-store.ts';
+export { lowestUsefulFloor, mergeWithFloors } from './replica/context-floor.ts';
+export { ContextTrimmer, type TrimPlan } from './services/purge/context-trimmer.ts';
 export { PurgeRound } from './services/purge/purge-round.ts';
 export type { MovePlan, PlanChange } from './services/rebalance/move-plans.ts';
 export { RangeReceiver, type RangeReceiverDependencies } from './services/rebalance/range-receiver.ts';

@@ -104,7 +104,7 @@ export type { HotSpot, ScalingOutlook } from './messages/scaling.ts';
 export { keyAfterPrefix, type KeyLimits, narrowBounds } from './messages/scan-bounds.ts';
 export { maxScanCursorBytes } from './messages/scan-cursor.ts';
 export { maxScanEntries } from './messages/scan.ts';
-export { maxContextActors, maxContextBytes } from './messages/sibling-context.ts';
+export { counterIn, floorActor, floorOf, maxContextActors, maxContextBytes } from './messages/sibling-context.ts';
 export { decodeFoundSiblings, encodeFoundSiblings } from './messages/sibling.ts';
 export type { TopologyDelta } from './messages/topology-register.ts';
 export {
@@ -219,5 +219,6 @@ export {
   type TreesOrigin,
   treesRecordBytes,
 } from './records/trees-file.ts';
+export { contextSizeOf } from './records/sibling-record.ts';
 export { mayMissPurgeAfterMs, NewestStates } from './watch/newest-states.ts';
 export { nameOfBytes } from './watch/subscription.ts';

@@ -82,6 +82,7 @@ export const problemTypes = {
   TOO_FEW_REPLICAS: { status: 503, title: 'Too few replicas can answer' },
   TOO_FEW_VOTERS: { status: 503, title: 'Too few nodes that decide about the topology can be reached' },
   REFUSED: { status: 503, title: 'Every replica refused' },
+  CONTEXT_FULL: { status: 503, title: 'The context of the key is full' },
   REPAIR_INCOMPLETE: { status: 503, title: 'Too few replicas hold the newest version' },
   DEADLINE_PASSED: { status: 504, title: 'The deadline passed' },
   CHANGE_UNKNOWN: { status: 504, title: 'Nobody knows yet whether the change was made' },

@@ -47,7 +47,7 @@ import type { CoordinatorDependencies } from './request/dependencies.ts';
 import { decodeOrFail, toGetResult, withOwnBytes } from './request/get-result.ts';
 import type { StoredReadResult } from './request/read-driver.ts';
 import { lockStartMs, writesLock } from './request/lock-rules.ts';
-import { admitStamp, checkContentType, checkValue } from './request/request-checks.ts';
+import { admitStamp, checkContentType, checkValueIn } from './request/request-checks.ts';
 import type { Refused, RequestContext } from './request/request-driver.ts';
 import { checkSendQueues, knownKeyspace, PartitionPlans, type RequestPlan } from './request/request-plan.ts';
 import type { ReadDone, SharedGets } from './request/shared-gets.ts';
@@ -118,7 +118,7 @@ export class Coordinator {
     if (backupBarrier.delay(() => this.put(request, done, refused), refused)) return;
     const requestContext = this.#writeContext(request, 'eventual', refused);
     const { contentType, value } = request;
-    checkValue(value, options.maxValueBytes);
+    checkValueIn(requestContext.plan.keyspace, value, options.maxValueBytes);
     checkContentType(contentType);
     const deadline = deadlineOf(request, requestContext.plan.keyspace, requestContext.nowMs);
     const withDeadline = deadline === undefined ? done : (result: PutResult): void => done({ deadline, ...result });

@@ -65,6 +65,7 @@ import type { Losses } from '../replica/ranges/losses.ts';
 import type { RangeOwnership } from '../replica/ranges/range-ownership.ts';
 import type { Watermarks } from '../replica/ranges/watermarks.ts';
 import { BallotPromises } from '../replica/ballot-promises.ts';
+import { LongContexts } from '../replica/long-contexts.ts';
 import { replicaService } from '../replica/replica-service.ts';
 import { Replica } from '../replica/replica.ts';
 import { SoleOwner } from '../replica/sole-owner.ts';
@@ -92,6 +93,7 @@ import { handoffService } from '../services/handoff/service.ts';
 import type { DataCentres } from '../services/data-centres/data-centres.ts';
 import { DamageRepair } from '../services/damage/damage-repair.ts';
 import { LostMembers } from '../services/lost-members/lost-members.ts';
+import type { ContextTrimmer } from '../services/purge/context-trimmer.ts';
 import { ExpirySweeper } from '../services/purge/expiry-sweeper.ts';
 import { PurgeServer } from '../services/purge/purge-round.ts';
 import { Purger } from '../services/purge/purger.ts';
@@ -209,6 +211,7 @@ export class Parts extends PartsBase implements Basics {
   readonly keptJournals: KeptJournals = new KeptJournals(this);
   readonly journalHandover: JournalHandover = new JournalHandover(this);
   readonly keySignals: KeySignals = new KeySignals(this);
+  readonly longContexts: LongContexts = new LongContexts(this.strategies.siblings.maxEntries);
   readonly replica: Replica = new Replica(this);
   readonly incarnations: Incarnations = new Incarnations(this);
   readonly addresses: AddressBook = new AddressBook(this, this.inputs.opened.addresses);
@@ -236,6 +239,7 @@ export class Parts extends PartsBase implements Basics {
   readonly handBack: HandBack = new HandBack(this, this.inputs.opened.removedFolders);
   readonly purges: PurgeServer = new PurgeServer(this);
   readonly purger: Purger = new Purger(this);
+  readonly contextTrimmer: ContextTrimmer = this.strategies.contextTrimmer(this);
   readonly access: AccessControl = new AccessControl(this);
   readonly coordinator: Coordinator = new Coordinator(this);
   readonly scanner: Scanner = new Scanner(this);
@@ -277,6 +281,7 @@ export class Parts extends PartsBase implements Basics {
     this.handBack,
     purgeService(this),
     new ExpirySweeper(this),
+    this.contextTrimmer,
     this.keySignals,
     this.watches,
     this.keptJournals,

@@ -5,7 +5,6 @@
 import type { Decide, StorageEngine } from '@kv/lsm-storage/core';
 import {
   HybridLogicalClock,
-  mergeSiblings,
   ReadOperation,
   RegisterRead,
   type ReplicaPlan,
@@ -29,6 +28,7 @@ import { type MakeSharedGets, SharedGets } from '../coordinator/request/shared-g
 import { applyInOrder } from '../coordinator/strong/apply-in-order.ts';
 import { changeOnce } from '../coordinator/strong/register-change.ts';
 import { AcceptorStore } from '../replica/acceptor-store.ts';
+import { mergeWithFloors } from '../replica/context-floor.ts';
 import { Journals } from '../replica/watch/journals.ts';
 import { Losses } from '../replica/ranges/losses.ts';
 import { RangeOwnership } from '../replica/ranges/range-ownership.ts';
@@ -41,6 +41,7 @@ import { DataCentres } from '../services/data-centres/data-centres.ts';
 import { mergeRecord } from '../services/hand-back/merge-record.ts';
 import { HintStore } from '../services/handoff/hint-store.ts';
 import { type HealingRules, healingRules } from '../services/lost-members/rules.ts';
+import { ContextTrimmer } from '../services/purge/context-trimmer.ts';
 import { PurgeRound } from '../services/purge/purge-round.ts';
 import { changeMembersInSteps } from '../services/rebalance/member-change.ts';
 import { RangeReceiver } from '../services/rebalance/range-receiver.ts';
@@ -54,7 +55,9 @@ export class Strategies {
   readonly decide: Decide = (current, incoming) =>
     current === undefined || compareMetas(incoming, current) > 0 ? 'replace' : 'keep';
   readonly siblings: SiblingStrategies = {
-    merge: (a, b) => mergeSiblings(a, b),
+    // A client's context of 66 entries has 2 kB. The other entries leave room for the actors that are too young to go.
+    maxEntries: 48,
+    merge: (a, b) => mergeWithFloors(a, b),
     write: (set, write) => writeSibling(set, write),
   };
   readonly readOperation = <Value>(plan: ReplicaPlan, startedAt: number): ReadOperation<Value> =>
@@ -67,6 +70,7 @@ export class Strategies {
   /** The rule by which gets choose their replicas, and hedge. */
   readonly replicaSpeed = (otherKind?: ReplicaSpeed): ReplicaSpeed => new ReplicaSpeed(otherKind);
   readonly purgeRound: Factory<typeof PurgeRound> = (...given) => new PurgeRound(...given);
+  readonly contextTrimmer: Factory<typeof ContextTrimmer> = (...given) => new ContextTrimmer(...given);
   readonly watermarks: Factory<typeof Watermarks> = (...given) => new Watermarks(...given);
   readonly losses: Factory<typeof Losses> = (...given) => new Losses(...given);
   readonly recallLives: typeof readIncarnations = readIncarnations;

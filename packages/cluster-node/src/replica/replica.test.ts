@@ -11,6 +11,7 @@ import { firstTopology } from '../cluster/topology/first-topology.ts';
 import { RingTopology } from '../cluster/topology/ring-topology.ts';
 import { defaultStrategies } from '../node/strategies.ts';
 import { unsliced } from '../testing/virtual-time.ts';
+import { LongContexts } from './long-contexts.ts';
 import { PurgeCandidates } from './ranges/purge-candidates.ts';
 import { Watermarks } from './ranges/watermarks.ts';
 import { Replica } from './replica.ts';
@@ -46,7 +47,8 @@ async function open(): Promise<Opened> {
   const failures = new StorageFailures({ clock: wall, log, counters, engine, fatal: refuse });
   const watermarks = new Watermarks({ engine, failures, topology: () => topology });
   const deletions = new PurgeCandidates();
-  const stored = { engine, watermarks, deletions, strategies: defaultStrategies };
+  const longContexts = new LongContexts(defaultStrategies.siblings.maxEntries);
+  const stored = { engine, watermarks, deletions, longContexts, strategies: defaultStrategies };
   const trees = new RangeTrees({
     storedIntents: new StoredIntents(),
     ...stored,

@@ -22,6 +22,7 @@ import { isDeletion, type StoredRecord } from '../base/record.ts';
 import type { WriteFailure } from '../base/storage-failures.ts';
 import { maxDeadlineMs } from '../base/time-to-live.ts';
 import type { PlacedTopology } from '../cluster/topology/topology.ts';
+import type { LongContexts } from './long-contexts.ts';
 import type { PurgeCandidates } from './ranges/purge-candidates.ts';
 import { versionedRecords } from './ranges/range-records.ts';
 import { belowWatermark, refusedUpTo, type Watermarks } from './ranges/watermarks.ts';
@@ -31,6 +32,7 @@ import { Declined, emptyOffer, type Offer, type RecordWrite, writeRecord } from 
 
 interface ReplicaParts extends Uses<'counters' | 'engine' | 'failures' | 'hlc'> {
   readonly deletions: PurgeCandidates;
+  readonly longContexts: LongContexts;
   readonly strategies: { readonly decide: Decide; readonly siblings: SiblingStrategies };
   readonly topology: () => PlacedTopology;
   readonly trees: RangeTrees;
@@ -57,12 +59,14 @@ export class Replica {
     failed: (failure: WriteFailure) => void,
     readUnder?: Stamp,
   ): void {
-    const { counters, strategies, watermarks } = this.#parts;
+    const { counters, longContexts, strategies, watermarks } = this.#parts;
     counters.replicaWrites += 1;
     const merging = isSiblingSetMeta(record.meta) ? mergingDecision(record, strategies.siblings) : undefined;
+    if (merging !== undefined) longContexts.note(recordKey, record.value);
     const version = versionOfMeta(record.meta);
     const isTooOld = (): boolean => {
       const upTo = refusedUpTo(watermarks.of(recordKey), readUnder);
+      if (merging?.onlyTrims() === true) return false;
       return compareStamps(version, upTo) <= 0 || merging?.bringsBack(upTo) === true;
     };
     const written = (stored: Uint8Array): void => {
@@ -98,6 +102,7 @@ export class Replica {
       const made = given();
       if (made === undefined) throw new TypeError('a decision was made or declined');
       this.#observeVersion(made.record.meta);
+      this.#parts.longContexts.note(recordKey, made.record.value);
       done(made);
     };
     this.#apply(recordKey, { ...emptyOffer, makesRoom }, decide, true, isTooOld, { written, failed, declined: done });
@@ -151,7 +156,8 @@ export class Replica {
       return known instanceof Promise ? known.then((read) => this.#versionReply(read)) : this.#versionReply(known);
     }
     const entry = engine.getEntry(dataKey, anyDeadline, recordKey);
-    return entry instanceof Promise ? entry.then((read) => this.#valueReply(read)) : this.#valueReply(entry);
+    if (entry instanceof Promise) return entry.then((read) => this.#valueReply(recordKey, read));
+    return this.#valueReply(recordKey, entry);
   }
 
   #versionReply(known: EntryMeta | undefined): ReplicaReadReply {
@@ -160,10 +166,11 @@ export class Replica {
     return { type: 'replica-read-reply', found: 'version', meta: known.meta };
   }
 
-  #valueReply(entry: Entry | undefined): ReplicaReadReply {
+  #valueReply(recordKey: KeyLookup, entry: Entry | undefined): ReplicaReadReply {
     if (entry === undefined) return absent;
     const { meta, value = noBytes } = entry;
     this.#observeVersion(meta);
+    if (isSiblingSetMeta(meta)) this.#parts.longContexts.note(recordKey, value);
     return { type: 'replica-read-reply', found: 'value', meta, value };
   }
 

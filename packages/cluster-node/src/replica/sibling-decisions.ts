@@ -14,6 +14,7 @@ import {
   type Stamp,
 } from '@kv/quorum';
 import { decodeSiblings, encodeSiblings, maxFrameBytes, type SiblingValue, WireError } from '@kv/wire';
+import { counterIn, floorOf } from '@kv/wire/internal';
 import type { StoredRecord } from '../base/record.ts';
 import { Declined } from './write-record.ts';
 
@@ -33,13 +34,16 @@ export interface DottedWrite {
   readonly set: SiblingSet<SiblingValue>;
 }
 
-/**
- * After `decide`, `bringsBack` returns true if an incoming sibling is new to this replica and not later than the stamp.
- */
-export function mergingDecision(
-  incoming: StoredRecord,
-  { merge }: SiblingStrategies,
-): { readonly decide: Decide; readonly bringsBack: (upTo: Stamp) => boolean } {
+export interface MergingDecision {
+  readonly decide: Decide;
+  /** After `decide`: true if an incoming sibling is new to this replica and not later than the stamp. */
+  readonly bringsBack: (upTo: Stamp) => boolean;
+  /** After `decide`: true if the merge raises the floor of the context, and changes no sibling and no remembered write. */
+  readonly onlyTrims: () => boolean;
+}
+
+export function mergingDecision(incoming: StoredRecord, { merge }: SiblingStrategies): MergingDecision {
+  let onlyTrims = false;
   let theirs: SiblingSet<SiblingValue> = noSiblings;
   let known: Context = noSiblings.context;
   const decide: Decide = (current, _, currentValue) => {
@@ -48,13 +52,19 @@ export function mergingDecision(
     if (compareKeys(current, incoming.meta) === 0) return 'keep';
     const ours = decodeStored(current, currentValue);
     known = ours.context;
-    const merged = encodeWithinLimit(merge(ours, theirs));
+    const set = merge(ours, theirs);
+    onlyTrims = floorOf(set.context) > floorOf(known) && dotsOf(set) === dotsOf(ours);
+    const merged = encodeWithinLimit(set);
     if (compareKeys(merged.meta, current) === 0) return 'keep';
     return compareKeys(merged.meta, incoming.meta) === 0 ? 'replace' : merged;
   };
   const bringsBack = (upTo: Stamp): boolean =>
-    theirs.siblings.some(({ id, dot }) => compareStamps(id, upTo) <= 0 && (known.get(dot.actor) ?? 0) < dot.counter);
-  return { decide, bringsBack };
+    theirs.siblings.some(({ id, dot }) => compareStamps(id, upTo) <= 0 && counterIn(known, dot.actor) < dot.counter);
+  return { decide, bringsBack, onlyTrims: () => onlyTrims };
+}
+
+function dotsOf({ siblings, writes }: SiblingSet<SiblingValue>): string {
+  return [siblings, writes].map((list) => list.map(({ dot }) => `${dot.actor}:${dot.counter}`).join()).join(' ');
 }
 
 /** `change` returns the same set if it already contains the write, and throws a SiblingError to refuse it. */
@@ -97,6 +107,8 @@ function orDecline<Result>(code: string, make: () => Result): Result {
 
 /** The operations on sibling sets that replicas and coordinators use. */
 export interface SiblingStrategies {
+  /** A context with more entries is trimmed. */
+  readonly maxEntries: number;
   readonly merge: (a: SiblingSet<SiblingValue>, b: SiblingSet<SiblingValue>) => SiblingSet<SiblingValue>;
   /** @throws SiblingError */
   readonly write: (set: SiblingSet<SiblingValue>, write: SiblingWrite<SiblingValue>) => SiblingSet<SiblingValue>;

@@ -43,6 +43,7 @@ export interface WriteResult {
  * - `too-few-replicas`: fewer than W servers can still reply.
  * - `deadline`: time ran out first.
  * - `refused`: every server refused.
+ * - `context-full`: the context of a set of siblings has no room for another actor.
  *
  * The others apply to sets of siblings: see the `SiblingErrorCode` of the same name. A write of any kind is
  * `write-too-old` if it is no longer known whether it was applied before.
@@ -53,7 +54,8 @@ export type WriteFailure =
   | 'refused'
   | 'too-many-siblings'
   | 'write-too-old'
-  | 'invalid-context';
+  | 'invalid-context'
+  | 'context-full';
 
 export type WriteEffect =
   | { readonly type: 'send'; readonly to: string }

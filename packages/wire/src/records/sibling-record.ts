@@ -17,6 +17,7 @@ import {
 import { ByteReader } from '../bytes/byte-reader.ts';
 import { malformed, WireError } from '../bytes/errors.ts';
 import { hash128Hex } from '../bytes/hash128.ts';
+import { wordAt } from '../bytes/word-at.ts';
 import { list, optional, struct } from '../layout/composites.ts';
 import { type Content, contentType, version } from '../layout/fields.ts';
 import { checkEnd, type Layout, written } from '../layout/layout.ts';
@@ -122,6 +123,11 @@ export function decodeSiblings({ meta, value }: SiblingRecord): SiblingSet<Sibli
   const set = setOf(headed, reader);
   checkEnd(reader);
   return set;
+}
+
+/** Returns the number of entries in the context of a set. Does not decode or check the rest of the record's value. */
+export function contextSizeOf(value: Uint8Array): number {
+  return value.length < u8.minSize + u32.minSize ? 0 : wordAt(value, u8.minSize) >>> 0;
 }
 
 function headOf({ context, siblings, writes }: SiblingSet<SiblingValue>): Head {

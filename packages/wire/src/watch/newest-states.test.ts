@@ -7,9 +7,9 @@ const valueAt = (ms: number) => ({ version: versionAt(ms), contentType: '', valu
 const set = (ms: number) => ({ version: versionAt(ms), values: [valueAt(ms)] });
 const blank = { values: [] };
 
-/** The counters are those of two actors. */
+/** The counters are those of two actors, and then the floor. */
 function siblings(counters: readonly number[], ...times: number[]) {
-  const entries = counters.map((counter, actor) => [`${actor}`.repeat(44), counter] as const);
+  const entries = counters.map((counter, actor) => [`${(actor + 1) % 3}`.repeat(44), counter] as const);
   const context = encodeContext(new Map(entries.filter(([, counter]) => counter > 0)), 1, Uint8Array.of(1));
   return { context, values: times.map(valueAt), ...(times.length > 0 && { version: versionAt(Math.max(...times)) }) };
 }
@@ -21,6 +21,9 @@ it.each([
   ['a value from before its deletion', { ...set(2), values: [] }, set(1), false],
   ['a key that was never written', set(2), blank, false],
   ['siblings with a smaller context', siblings([1, 1], 1, 2), siblings([0, 1], 2), false],
+  ['a state from before a trim', siblings([0, 3, 2], 1), siblings([1, 2], 1, 0), false],
+  ['an older state that was trimmed', siblings([1, 3], 3), siblings([0, 2, 2], 2), false],
+  ['an expiry after a trim', siblings([1, 3], 1, 2), siblings([0, 3, 2], 2), true],
   ['a concurrent sibling', siblings([1, 0], 2), siblings([0, 1], 1), true],
   ['the deletion of the newest sibling', siblings([1, 1], 1, 2), siblings([1, 1], 1), true],
   ['a sibling from before its deletion', siblings([1, 0]), siblings([1, 0], 1), false],

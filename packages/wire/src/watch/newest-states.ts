@@ -3,7 +3,7 @@
  * has moved to another one, it may read states that are older than those it has delivered.
  */
 import { compareVersions, type Context, type Version } from '@kv/quorum';
-import { peekContext } from '../messages/sibling-context.ts';
+import { counterIn, floorActor, peekContext } from '../messages/sibling-context.ts';
 import type { KeyState } from '../messages/watch.ts';
 
 /**
@@ -48,6 +48,7 @@ function isOlder(state: Delivered, last: Delivered): boolean {
   return !hasMore(state.context, last.context) && (hasMore(last.context, state.context) || state.values > last.values);
 }
 
+/** A higher floor is no further write. */
 function hasMore(context: Context, other: Context): boolean {
-  return [...context].some(([actor, counter]) => counter > (other.get(actor) ?? 0));
+  return [...context].some(([actor, counter]) => actor !== floorActor && counter > counterIn(other, actor));
 }

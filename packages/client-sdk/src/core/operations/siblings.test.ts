@@ -327,6 +327,12 @@ describe('a write beside others', () => {
     expect(writes().flatMap(({ messages }) => messages)).toHaveLength(1);
   });
 
+  it('fails with CONTEXT_FULL if the context of the key stays full', async () => {
+    cluster.everywhere((message) => taken(message, { outcome: 'rejected', reason: 'context-full' }));
+    const error = await cluster.failure(carts.set('ada', ['milk']));
+    expect(error).toMatchObject({ code: 'CONTEXT_FULL', outcome: 'rejected', retryable: true });
+  });
+
   it('gets a higher stamp when its first one is too old to be told from a forgotten one', async () => {
     let tries = 0;
     cluster.everywhere((message) => {

@@ -134,7 +134,8 @@ function writeVerdict(reply: WriteReply, nameOf: NameOf): Verdict<WriteResult> {
 function siblingRefusal(reason: string | undefined, receipt: Receipt): Verdict<never> | undefined {
   switch (reason) {
     case 'too-many-siblings': {
-      const message = 'the key has too many siblings: read them, and write one value with the context of that read';
+      const message =
+        "the key's siblings must not exceed 32 values, or their limit in bytes: read them, and write one value with the context of that read";
       return { type: 'refused', error: new KvError('TOO_MANY_SIBLINGS', message, { receipt }) };
     }
     case 'invalid-context':
@@ -142,6 +143,12 @@ function siblingRefusal(reason: string | undefined, receipt: Receipt): Verdict<n
         type: 'refused',
         error: new KvError('INVALID_CONTEXT', 'the context names writes that do not exist', { receipt }),
       };
+    case 'context-full': {
+      const message =
+        "the key's context is full, because 256 nodes have written the key. It is trimmed once all nodes are up and run 0.11.0 or later: check `kv status`, then write again";
+      // Another owner may have an entry in the context already.
+      return { type: 'try-again', error: new KvError('CONTEXT_FULL', message, { receipt }), harmless: true };
+    }
     default:
       return undefined;
   }

@@ -43,6 +43,7 @@ export type KvErrorCode =
   | 'TOO_MANY_SIBLINGS'
   | 'RESOLVE'
   | 'INVALID_CONTEXT'
+  | 'CONTEXT_FULL'
   | 'WRITE_TOO_OLD'
   | 'UNKNOWN_KEYSPACE'
   | 'INVALID_QUORUM'
@@ -214,6 +215,7 @@ const retryableCodes: ReadonlySet<KvErrorCode> = new Set([
   'NOT_READY',
   'STAMP_TOO_FAR_AHEAD',
   'DISK_FULL',
+  'CONTEXT_FULL',
   'BUSY',
   'QUEUE_FULL',
   'OPERATION_FORGOTTEN',

@@ -100,6 +100,7 @@ describe('values', () => {
   it('are refused where they are not well-formed text, or larger than a frame', () => {
     expect(codeOf(() => encodeValue('x\ud800'))).toBe('INVALID_VALUE');
     expect(codeOf(() => encodeValue(new Uint8Array(4 * 1024 * 1024)))).toBe('VALUE_TOO_LARGE');
+    expect(() => encodeValue(new Uint8Array(5 * 2 ** 20))).toThrow(/at most 1048576 bytes .*, got 5242880$/);
   });
 
   it('can be given a content type of their own', () => {

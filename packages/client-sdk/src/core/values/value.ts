@@ -20,8 +20,9 @@ export interface EncodedValue {
   readonly deadline?: number | undefined;
 }
 
-/** The most that one frame can hold beside its header and key. A cluster's own limit is lower, 1 MiB by default. */
-const maxValueBytes = maxFrameBytes - maxKeyBytes - 1024;
+/** The most that one frame can hold beside its header and key. A smaller value goes to a node, which knows the limit of its keyspace. */
+const maxSentBytes = maxFrameBytes - maxKeyBytes - 1024;
+const maxValueBytes = 1024 * 1024;
 
 export interface EncodingOptions extends JsonOptions {
   /** Overrides the content type for bytes, text or JSON. */
@@ -35,8 +36,9 @@ export interface EncodingOptions extends JsonOptions {
 export function encodeValue(value: unknown, options: EncodingOptions = {}): EncodedValue {
   const encoded = encodeByKind(value, options);
   const { length } = encoded.bytes;
-  if (length > maxValueBytes) {
-    throw new KvError('VALUE_TOO_LARGE', `a value has at most ${maxValueBytes} bytes, got ${length}`);
+  if (length > maxSentBytes) {
+    const limit = `at most ${maxValueBytes} bytes (less in a keyspace with siblings and more than 3 replicas)`;
+    throw new KvError('VALUE_TOO_LARGE', `a value must have ${limit}, got ${length}`);
   }
   const { contentType } = options;
   return contentType === undefined ? encoded : { ...encoded, contentType: checkedContentType(contentType) };

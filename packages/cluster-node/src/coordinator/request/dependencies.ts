@@ -1,6 +1,7 @@
 /** The parts of a member that the coordinator and its request drivers use. */
 import type { ReadOperation, ReadResult, ReplicaPlan, WriteOperation } from '@kv/quorum';
 import type { Factory, Uses } from '../../base/basics.ts';
+import type { RecordKey } from '../../base/range.ts';
 import type { StoredRecord } from '../../base/record.ts';
 import type { CentreLinks } from '../../cluster/calls/centre-links.ts';
 import type { Handshake } from '../../cluster/calls/handshake.ts';
@@ -26,6 +27,7 @@ export interface CoordinatorDependencies
   readonly addresses: AddressBook;
   readonly brokenLinks: Pick<BrokenLinks, 'isBroken'>;
   readonly clocks: MemberClocks;
+  readonly contextTrimmer: { readonly trimNow: (recordKey: RecordKey) => Promise<void> };
   readonly handshake: Handshake;
   readonly health: Health;
   readonly reach: Reach;

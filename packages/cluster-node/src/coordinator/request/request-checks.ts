@@ -3,8 +3,10 @@ import { answersNeeded, isVersion, type RequestedQuorum, type Version } from '@k
 import type { KeyspaceMode, TopologyKeyspace } from '@kv/wire';
 import { needsStrongKeyspace } from '@kv/wire/internal';
 import { asRequestError, RequestError } from '../../base/errors.ts';
+import { kindOf } from '../../base/keyspace-kind.ts';
 import type { GetRequest } from '../../base/requests.ts';
 import type { MemberClocks } from '../../cluster/clocks/member-clocks.ts';
+import { maxSetBytesFor } from '../../replica/sibling-decisions.ts';
 
 export const maxKeyBytes = 4096;
 const maxContentTypeLength = 128;
@@ -22,6 +24,15 @@ export function checkKey(key: Uint8Array): void {
 export function checkValue(value: Uint8Array, maxBytes: number): void {
   if (value.length <= maxBytes) return;
   throw new RequestError('VALUE_TOO_LARGE', `a value has at most ${maxBytes} bytes, got ${value.length}`);
+}
+
+/** Like {@link checkValue}, but applies the limit of a keyspace with siblings if that is lower. */
+export function checkValueIn(keyspace: TopologyKeyspace, value: Uint8Array, maxBytes: number): void {
+  const maxSiblingBytes = kindOf(keyspace) === 'siblings' ? maxSetBytesFor(keyspace.replicas) : Infinity;
+  if (maxSiblingBytes >= maxBytes || value.length <= maxSiblingBytes) return checkValue(value, maxBytes);
+  const limit = `at most ${maxSiblingBytes} bytes in a keyspace with siblings and ${keyspace.replicas} replicas`;
+  const why = 'the concurrent values of all replicas must fit into one record';
+  throw new RequestError('VALUE_TOO_LARGE', `a value must have ${limit}, got ${value.length}: ${why}`);
 }
 
 /** @throws RequestError INVALID_CONTENT_TYPE */

@@ -15,13 +15,16 @@ import {
 } from '@kv/quorum';
 import { primary, RequestLedger } from '@kv/quorum/internal';
 import { decodeContext, type Refusal, type SiblingValue, type SiblingWriteRequest, WireError } from '@kv/wire';
+import { floorOf, maxContextActors } from '@kv/wire/internal';
 import { refusal } from '../../base/refusals.ts';
 import type { PutResult } from '../../base/requests.ts';
 import { flowOf } from '../../base/tenants.ts';
 import { atOwner, type Reply, type Requirements } from '../../cluster/calls/handler.ts';
+import { withoutDroppedEntries } from '../../replica/context-floor.ts';
 import { memberOfActor } from '../../replica/dot-actor.ts';
 import { refusalOf } from '../../replica/request-checks.ts';
 import { type DottedWrite, maxSetBytesFor } from '../../replica/sibling-decisions.ts';
+import { Declined } from '../../replica/write-record.ts';
 import { PlainWrite } from '../eventual/plain-write.ts';
 import type { CoordinatorDependencies } from '../request/dependencies.ts';
 import type { Answer, ReplicaCall, RequestContext } from '../request/request-driver.ts';
@@ -36,7 +39,7 @@ export function writeWithDot(
   message: SiblingWriteRequest,
   reply: Reply,
 ): void {
-  const { clock, counters, deadlineClock, reach, replica, self, stamps } = dependencies;
+  const { clock, contextTrimmer, counters, deadlineClock, reach, replica, self, stamps } = dependencies;
   const { keyspaceId, plan, startedAt, deadline, origin } = requestContext;
   const { key, version } = message;
   const value = valueIn(message);
@@ -63,7 +66,13 @@ export function writeWithDot(
     const receipt = new RequestLedger(plan, startedAt).receipt({ mode: 'strict', got: 0 });
     return reply({ type: 'sibling-write-reply', outcome: 'rejected', version, reason: 'too-few-replicas', receipt });
   }
+  let hasTrimmed = false;
   const forward = (made: DottedWrite | Refusal): void => {
+    if (made === contextFull && !hasTrimmed) {
+      hasTrimmed = true;
+      const tryAgain = (): void => (clock.monotonicMs() < deadline ? start() : fail(contextFull.code));
+      return void contextTrimmer.trimNow(plan.recordKey).then(tryAgain);
+    }
     if ('code' in made) return fail(made.code);
     const siblings = visibleSiblings(withoutExpiredSiblings(made.set, deadlineClock())).length;
     const done = ({ outcome, reason, receipt }: PutResult): void => {
@@ -89,13 +98,17 @@ export function writeWithDot(
     const change = (set: SiblingSet<SiblingValue>): SiblingSet<SiblingValue> => {
       const after = withWrite(dependencies, { id: version, context, value }, set, clockMs);
       if (value !== undefined && after !== set) checkSize(after, plan.keyspace.replicas);
+      if (after.context.size > maxContextActors) throw new Declined(contextFull);
       return after;
     };
     const recordKey = { ...plan.recordKey, deadlineMs: deadline, flow: flowOf(origin?.tenant, keyspaceId) };
     replica.writeSibling(recordKey, { id: version, makesRoom: value === undefined }, change, forward, fail);
   };
-  stamps.issue(make, ({ code }) => fail(code), value === undefined, deadline);
+  const start = (): void => stamps.issue(make, ({ code }) => fail(code), value === undefined, deadline);
+  start();
 }
+
+const contextFull = refusal('CONTEXT_FULL', `the context of a key must not exceed ${maxContextActors} entries`);
 
 /** Returns undefined for a deletion. */
 function valueIn({ content, deadline }: SiblingWriteRequest): SiblingValue | undefined {
@@ -109,18 +122,19 @@ const reasons: Readonly<Record<string, WriteFailure>> = {
   WRITE_TOO_OLD: 'write-too-old',
   BELOW_WATERMARK: 'write-too-old',
   INVALID_CONTEXT: 'invalid-context',
+  CONTEXT_FULL: 'context-full',
 };
 
 /**
  * Returns the set with the write added, or the same object if the set already has a write with this id.
- * @param above this member's clock. The new dot is higher, so no dot is assigned twice, even if the set was purged
+ * @param clockMs this member's clock. The new dot is higher, so no dot is assigned twice, even if the set was purged
  * @throws SiblingError
  */
 function withWrite(
   { dotActor: actor, strategies, topology, clocks, hlc }: CoordinatorDependencies,
   { id, context: claimed, value }: Pick<SiblingWrite<SiblingValue>, 'id' | 'context' | 'value'>,
   set: SiblingSet<SiblingValue>,
-  above: number,
+  clockMs: number,
 ): SiblingSet<SiblingValue> {
   const { elastic } = topology().state;
   // The reply carries this clock's stamp, which is now above the key's last write. So if this write is too old, its
@@ -131,7 +145,9 @@ function withWrite(
     const member = memberOfActor(other);
     return topology().member(member) !== undefined || elastic?.former.includes(member) === true;
   };
-  const context = believedContext(claimed, set, { actor, isActor, above });
+  // The id is above the seal of the range. So the dot is above every floor, also one that has not arrived here yet.
+  const above = Math.max(clockMs, id.ms, floorOf(set.context));
+  const context = believedContext(withoutDroppedEntries(claimed, set.context), set, { actor, isActor, above });
   // The write removes expired siblings at all owners. So the certain time decides what has expired: a clock may be ahead.
   const living = withoutExpiredSiblings(set, clocks.certain.nowMs());
   const after = strategies.siblings.write(living, { actor, id, context, value, above });

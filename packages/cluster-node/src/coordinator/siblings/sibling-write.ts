@@ -18,9 +18,7 @@ import { noteAwaited } from '../../base/request-timing.ts';
 import type { PutResult } from '../../base/requests.ts';
 import type { PeerFailure } from '../../cluster/calls/peer-requests.ts';
 import { lookAgainMs } from '../../cluster/calls/responsiveness.ts';
-import { maxSetBytesFor } from '../../replica/sibling-decisions.ts';
 import type { CoordinatorDependencies } from '../request/dependencies.ts';
-import { checkValue } from '../request/request-checks.ts';
 import { type Answer, ReplicaCall, type RequestContext, RequestDriver } from '../request/request-driver.ts';
 import { nearestFirst, type RequestPlan } from '../request/request-plan.ts';
 import type { Destination, ForwardedWrites } from './forwarded-writes.ts';
@@ -57,6 +55,8 @@ export class SiblingWrite extends RequestDriver<string, PutResult> {
   #owners: string[] = [];
   /** True if an owner has refused because it is cut off from the others. */
   #lacksLinks = false;
+  /** True if an owner has refused because the key's context has no room for its entry. */
+  #isContextFull = false;
   /** True while the write waits for a link, and no owner has it. */
   #isWaiting = false;
   #ledger!: RequestLedger;
@@ -160,6 +160,11 @@ export class SiblingWrite extends RequestDriver<string, PutResult> {
       this.#lacksLinks = true;
       return this.#refused(to, 'NO_LINKS', now);
     }
+    // Another owner may have an entry already.
+    if (reason === 'context-full') {
+      this.#isContextFull = true;
+      return this.#refused(to, 'CONTEXT_FULL', now);
+    }
     // Only a write that was stamped here is certain not to have been made elsewhere already.
     if (reason === 'write-too-old' && this.#stamped === 'here') return this.#stampAgain();
     const known = outcome === 'applied' ? {} : { reason: knownReason(reason) };
@@ -191,7 +196,8 @@ export class SiblingWrite extends RequestDriver<string, PutResult> {
     const allowed = this.#owners.filter((other) => isFree || other === earlier.owner);
     const owner = allowed.find((other) => !this.dependencies.reach.isCutOff(other));
     if (owner !== undefined) return [owner];
-    return allowed.length > 0 || this.#lacksLinks ? this.#awaitLinks() : this.#end('rejected', 'refused');
+    if (allowed.length > 0 || this.#lacksLinks) return this.#awaitLinks();
+    return this.#end('rejected', this.#isContextFull ? 'context-full' : 'refused');
   }
 
   /**
@@ -258,7 +264,7 @@ function knownReason(reason: string | undefined): WriteFailure {
 /**
  * Validates and encodes the content of a sibling write.
  * @param value undefined for a deletion
- * @throws RequestError INVALID_CONTEXT, VALUE_TOO_LARGE
+ * @throws RequestError INVALID_CONTEXT
  */
 export function newSibling(
   { codec }: Uses<'codec'>,
@@ -273,7 +279,6 @@ export function newSibling(
     throw new RequestError('INVALID_CONTEXT', message);
   }
   const { contentType, deadline } = value;
-  checkValue(value.value, maxSetBytesFor(keyspace.replicas));
   const { bytes, ...packed } = packValue(value.value, keyspace.compressed ? codec : noCodec);
   return {
     ...(context !== undefined && { context }),

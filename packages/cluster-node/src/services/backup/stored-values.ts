@@ -4,7 +4,6 @@
  */
 import { type BatchOperation, type Codec, type Decide, type StorageEngine, StorageError } from '@kv/lsm-storage/core';
 import { equalPartitionOf, tokenOf } from '@kv/hash-ring';
-import { mergeSiblings } from '@kv/quorum';
 import {
   decodeRecordMeta,
   decodeRegisterValue,
@@ -40,6 +39,7 @@ import {
 import { centresOf } from '../../cluster/topology/data-centres.ts';
 import type { CopiesByCentre } from '../../cluster/topology/spread.ts';
 import { foundIn } from '../../coordinator/siblings/stored-set.ts';
+import { mergeWithFloors } from '../../replica/context-floor.ts';
 import { type RangeRecords, registers, versionedRecords } from '../../replica/ranges/range-records.ts';
 import { scanValues } from './scanned-values.ts';
 import {
@@ -212,7 +212,7 @@ export function storedDataCentres(
 /** @param records the records of one key, at least one */
 function valuesIn(records: readonly StoredRecord[], { keyspace, codec, nowMs }: StoredKeyspace): WrittenValue[] {
   if (kindOf(keyspace) === 'siblings') {
-    const set = records.map(decodeSiblings).reduce((a, b) => mergeSiblings(a, b));
+    const set = records.map(decodeSiblings).reduce((a, b) => mergeWithFloors(a, b));
     return foundIn(set, codec, nowMs);
   }
   return opened(newestOf(records, versionedRecords), codec, nowMs);
@@ -298,6 +298,6 @@ function unlessOlder(record: StoredRecord, compare: RangeRecords['compare']): De
     if (current === undefined) return 'replace';
     if (!isSiblingSetMeta(incoming)) return compare(incoming, current) > 0 ? 'replace' : 'keep';
     const known = { meta: copyBytes(current), value: copyBytes(currentValue() ?? noBytes) };
-    return encodeSiblings(mergeSiblings(decodeSiblings(known), decodeSiblings(record)));
+    return encodeSiblings(mergeWithFloors(decodeSiblings(known), decodeSiblings(record)));
   };
 }

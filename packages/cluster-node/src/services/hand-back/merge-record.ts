@@ -4,12 +4,14 @@
  */
 import { compareKeys } from '@kv/anti-entropy';
 import { majority } from '@kv/quorum';
+import { decodeSiblings, WireError } from '@kv/wire';
 import { compareMetas, isSiblingSetMeta } from '@kv/wire/internal';
 import type { Uses } from '../../base/basics.ts';
-import { isDeletion, isDropped, isExpired, type StoredRecord } from '../../base/record.ts';
+import { isDeletion, isDropped, isExpired, isPast, type StoredRecord } from '../../base/record.ts';
 import type { PeerRequests } from '../../cluster/calls/peer-requests.ts';
 import { ownersIn } from '../../cluster/topology/ranges.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
+import { isUnderFloor } from '../../replica/context-floor.ts';
 import { belowWatermark } from '../../replica/ranges/watermarks.ts';
 
 export interface MergeParts extends Uses<'deadlineClock'> {
@@ -85,10 +87,20 @@ export async function mergeRecord(parts: MergeParts, old: OldRecord): Promise<Me
 
   const record = await old.read();
   const isLive = !isDeletion(meta) && !isExpired(record, deadlineClock());
+  // A merge drops a sibling under an owner's floor without a refusal, although the cluster may never have seen that sibling.
+  const mayDrop = async (to: string, index: number): Promise<boolean | OwnerFailure> => {
+    if (!isLive || !isSiblingSetMeta(meta) || holdings[index] !== 'older') return false;
+    const held = await peers.call({ ...request, to, message: { ...query, want: 'value' } });
+    if (held.type === 'error') return { member: to, code: held.code };
+    return held.found === 'value' && hasSiblingUnderFloor(record, held, deadlineClock());
+  };
+  const drops = await Promise.all(owners.map(mayDrop));
   const write = { type: 'replica-write', partition, key, meta, value: record.value, background: true } as const;
   const offerTo = async (to: string, index: number): Promise<MergeOutcome> => {
     const holding = holdings[index];
     if (holding === 'known' || isFailure(holding)) return holding;
+    const dropping = drops[index];
+    if (typeof dropping === 'object') return dropping;
     // The removed member's clock was ahead, so it dropped the bytes too early.
     if (isLive && isDropped(record)) return 'unmerged';
     const answer = await peers.call({ ...request, to, message: write });
@@ -99,8 +111,21 @@ export async function mergeRecord(parts: MergeParts, old: OldRecord): Promise<Me
   const outcomes = await Promise.all(owners.map(offerTo));
   const writeFailure = blockingFailure(outcomes);
   if (writeFailure !== undefined) return writeFailure;
+  if (drops.includes(true)) return 'unmerged';
   // If only some owners are sealed, repair brings them the record from the others.
   return outcomes.includes('merged') ? 'merged' : outcomes.includes('known') ? 'known' : 'unmerged';
+}
+
+/** Returns false for a malformed set, which the owner refuses. */
+function hasSiblingUnderFloor(old: StoredRecord, held: StoredRecord, nowMs: number): boolean {
+  try {
+    const { context } = decodeSiblings(held);
+    const living = decodeSiblings(old).siblings.filter(({ value }) => !isPast(value.deadline, nowMs));
+    return living.some(({ dot }) => isUnderFloor(context, dot.actor, dot.counter));
+  } catch (error) {
+    if (error instanceof WireError) return false;
+    throw error;
+  }
 }
 
 /** Returns the first failure if the other answers are no majority. */

@@ -163,15 +163,19 @@ function writeProblem(reason: PutResult['reason'], receipt: Receipt): ProblemCod
       return 'WRITE_TOO_OLD';
     case 'invalid-context':
       return 'INVALID_CONTEXT';
+    case 'context-full':
+      return 'CONTEXT_FULL';
   }
 }
 
 const siblingDetails: Partial<Record<NonNullable<PutResult['reason']>, string>> = {
   'too-many-siblings':
-    'the key has as many siblings as it may: read them, reconcile them, and write with the context of the read',
+    "the key's siblings must not exceed 32 values, or their limit in bytes: read them, and write one value with the context of that read",
   'write-too-old':
     'if this write was made before, it may have been replaced or deleted and forgotten since: read the key, and write anew',
   'invalid-context': 'the context names writes that nobody can have made yet',
+  'context-full':
+    "the key's context is full, because 256 nodes have written the key. It is trimmed once all nodes are up and run 0.11.0 or later: check `kv status`, then write again",
 };
 
 function writeDetail({ outcome, reason, receipt }: PutResult): string {

@@ -1,0 +1,230 @@
+/**
+ * Shortens the long contexts of keys with siblings. Any owner of a key may do so, also several at once:
+ *
+ * 1. It chooses a floor that is as old as a tombstone must be, and has all owners seal the range up to the floor.
+ * 2. It reads the sets of all owners. Together they have every dot up to the floor that can ever count.
+ * 3. It sends them the merged set, in which the floor replaces the spare entries. Repair completes this step after a failure.
+ */
+import { maxStampCounter, noSiblings, type SiblingSet } from '@kv/quorum';
+import { decodeSiblings, encodeSiblings, type SiblingValue, WireError } from '@kv/wire';
+import { maxContextActors } from '@kv/wire/internal';
+import type { Uses } from '../../base/basics.ts';
+import { numberOfRange, type PlannedKey, type Range, type RecordKey } from '../../base/range.ts';
+import type { Handshake } from '../../cluster/calls/handshake.ts';
+import type { PeerRequests } from '../../cluster/calls/peer-requests.ts';
+import type { MemberClocks } from '../../cluster/clocks/member-clocks.ts';
+import type { Service } from '../../cluster/service.ts';
+import { isVacant } from '../../cluster/topology/places.ts';
+import { kindIn, ownersIn } from '../../cluster/topology/ranges.ts';
+import type { PlacedTopology } from '../../cluster/topology/topology.ts';
+import { isSameSet } from '../../cluster/topology/voters.ts';
+import { lowestUsefulFloor, trimSets } from '../../replica/context-floor.ts';
+import { type LongContext, type LongContexts, nameOf } from '../../replica/long-contexts.ts';
+import type { RangeOwnership } from '../../replica/ranges/range-ownership.ts';
+import type { Watermarks } from '../../replica/ranges/watermarks.ts';
+import type { SiblingStrategies } from '../../replica/sibling-decisions.ts';
+import type { Repairer } from '../anti-entropy/repairer.ts';
+import type { BackupBarrier } from '../backup/backup-barrier.ts';
+import { purgeAgeMs } from './purge-age.ts';
+
+export interface ContextTrimmerDependencies extends Uses<'clock' | 'hlc' | 'options' | 'ready' | 'scheduler' | 'self'> {
+  readonly backupBarrier: BackupBarrier;
+  readonly clocks: MemberClocks;
+  readonly handshake: Handshake;
+  readonly longContexts: LongContexts;
+  readonly ownership: RangeOwnership;
+  readonly peers: PeerRequests;
+  readonly repairer: Repairer;
+  readonly stateOf: (member: string) => string;
+  readonly strategies: { readonly siblings: SiblingStrategies };
+  readonly topology: () => PlacedTopology;
+  readonly watermarks: Watermarks;
+}
+
+export interface TrimPlan extends Range {
+  readonly epoch: number;
+  /** The number of partitions in that epoch. */
+  readonly partitions: number;
+  readonly owners: readonly string[];
+  /** In milliseconds since 1970. */
+  readonly floor: number;
+}
+
+/** The first release whose merges keep a dropped entry out. */
+const releaseWithFloors = 11;
+const passIntervalMs = 1000;
+/** A seal costs a message to every member. So the pause after one is longer, and more keys share the next. */
+const pauseAfterSealMs = 10_000;
+
+export class ContextTrimmer implements Service {
+  readonly #dependencies: ContextTrimmerDependencies;
+  /** The trims that writes wait for, by the name of their key. */
+  readonly #awaited = new Map<string, Promise<void>>();
+  /** In monotonic milliseconds. Infinity during a pass. */
+  #nextPassAt = 0;
+
+  constructor(dependencies: ContextTrimmerDependencies) {
+    this.#dependencies = dependencies;
+  }
+
+  tick(): void {
+    const { clock, longContexts, options } = this.#dependencies;
+    if (clock.monotonicMs() < this.#nextPassAt) return;
+    const noted = longContexts.all;
+    if (noted.length === 0 || !this.#mayTrim) return;
+    this.#nextPassAt = Infinity;
+    void this.#pass(noted).then((pauseMs) => {
+      this.#nextPassAt = clock.monotonicMs() + Math.min(pauseMs, options.purgeIntervalMs);
+    });
+  }
+
+  /** Tries to trim a key whose context is full. Resolves when the attempt has ended, whatever its result. */
+  trimNow(recordKey: RecordKey): Promise<void> {
+    const name = nameOf(recordKey);
+    const trim = async (): Promise<void> => {
+      const partition = this.#dependencies.topology().partitionOf(recordKey.key);
+      const plan = this.#plan({ keyspaceId: recordKey.keyspaceId, partition });
+      const own = plan && (await this.#read(this.#dependencies.self, { ...plan, key: recordKey.key }));
+      if (plan === undefined || own === undefined || lowestUsefulFloor(own) > plan.floor) return;
+      if (await this.seal(plan)) await this.#trim(plan, recordKey.key);
+    };
+    const running = this.#awaited.get(name) ?? trim().finally(() => this.#awaited.delete(name));
+    this.#awaited.set(name, running);
+    return running;
+  }
+
+  get #mayTrim(): boolean {
+    const { backupBarrier, handshake, ready, stateOf, topology } = this.#dependencies;
+    const takesPart = ({ id }: { readonly id: string }): boolean =>
+      stateOf(id) === 'alive' && handshake.knowsRelease(id, releaseWithFloors);
+    return ready() && !backupBarrier.areHeld && topology().state.members.every(takesPart);
+  }
+
+  /** Resolves to the pause before the next pass, in milliseconds. */
+  async #pass(noted: readonly LongContext[]): Promise<number> {
+    const { longContexts, ownership, topology } = this.#dependencies;
+    const byRange = new Map<number, { readonly plan: TrimPlan | undefined; readonly keys: LongContext[] }>();
+    for (const each of noted) {
+      const range = { keyspaceId: each.keyspaceId, partition: topology().partitionOf(each.key) };
+      if (kindIn(topology(), range) !== 'siblings' || !ownership.owns(range)) {
+        longContexts.forget(each);
+        continue;
+      }
+      const group = byRange.get(numberOfRange(range)) ?? { plan: this.#plan(range), keys: [] };
+      byRange.set(numberOfRange(range), group);
+      if (each.dueMs <= (group.plan?.floor ?? -1)) group.keys.push(each);
+    }
+    let pauseMs = passIntervalMs;
+    for (const { plan, keys } of byRange.values()) {
+      if (plan !== undefined && (await this.#trimRange(plan, keys))) pauseMs = pauseAfterSealMs;
+    }
+    return pauseMs;
+  }
+
+  /** Resolves to true if other members were asked. A trimmed key stays noted until a later pass finds its context short. */
+  async #trimRange(plan: TrimPlan, noted: readonly LongContext[]): Promise<boolean> {
+    const { longContexts, ready, scheduler, self, strategies } = this.#dependencies;
+    const due: Uint8Array[] = [];
+    let mayOverflow = false;
+    for (const each of noted) {
+      if (!ready()) return false;
+      const own = await scheduler.run('maintenance', () => this.#read(self, { ...plan, key: each.key }));
+      const isLong = own !== undefined && own.context.size > strategies.siblings.maxEntries;
+      each.dueMs = isLong ? lowestUsefulFloor(own) : Infinity;
+      if (each.dueMs === Infinity) longContexts.forget(each);
+      if (own === undefined || each.dueMs > plan.floor) continue;
+      due.push(each.key);
+      mayOverflow ||= 2 * own.context.size > maxContextActors;
+    }
+    if (due.length === 0) return false;
+    // Two sets whose merged context is too long for a record fail every comparison, until they are trimmed.
+    if (!(mayOverflow || (await this.compare(plan))) || !(await this.seal(plan))) return true;
+    for (const key of due) if (ready()) await scheduler.run('maintenance', () => this.#trim(plan, key));
+    return true;
+  }
+
+  /** Returns undefined if a replica of the range cannot be asked now. */
+  #plan(range: Range): TrimPlan | undefined {
+    const { ownership, topology } = this.#dependencies;
+    const owners = ownersIn(topology(), range);
+    if (!this.#mayTrim || owners.some(isVacant) || !ownership.mayCompare(range)) return undefined;
+    const floor = this.floorOf(range);
+    const { epoch, partitions } = topology().state;
+    return floor > 0 ? { ...range, epoch, partitions, owners, floor } : undefined;
+  }
+
+  /** A later owner has no seal, but its clock has passed this member's. So its dots are above the floor too. */
+  protected floorOf(range: Range): number {
+    const { clocks, hlc } = this.#dependencies;
+    const nowMs = clocks.offsets.agreedMs();
+    return Math.min(hlc.latest.ms, Math.trunc(nowMs - purgeAgeMs(this.#dependencies, range, nowMs)));
+  }
+
+  /** A sealed owner refuses old records from read repair. So an owner that is behind should catch up before the seal. */
+  protected async compare({ keyspaceId, partition, owners }: TrimPlan): Promise<boolean> {
+    const { repairer, self } = this.#dependencies;
+    for (const peer of owners.filter((owner) => owner !== self)) {
+      if (!(await new Promise((done) => repairer.compare({ keyspaceId, partition }, peer, done)))) return false;
+    }
+    return true;
+  }
+
+  /** Takes the first two steps of a purge round. A member refuses the first one while it has writes of a removed node to hand back. */
+  protected async seal({ keyspaceId, partition, epoch, owners, floor }: TrimPlan): Promise<boolean> {
+    const { peers, topology } = this.#dependencies;
+    const upTo = { ms: floor, counter: maxStampCounter };
+    const agree = async (members: readonly string[], type: 'purge-hints' | 'purge-seal'): Promise<boolean> => {
+      const message = { type, partition, upTo };
+      const answers = await Promise.all(members.map((to) => peers.call({ to, keyspaceId, epoch, message })));
+      return answers.every((answer) => answer.type !== 'error' && answer.outcome === 'clear');
+    };
+    const members = topology().state.members.map(({ id }) => id);
+    return (await agree(members, 'purge-hints')) && agree(owners, 'purge-seal');
+  }
+
+  /** Resolves to undefined unless every owner has answered. */
+  protected async readOwners(plan: TrimPlan, key: Uint8Array): Promise<SiblingSet<SiblingValue>[] | undefined> {
+    const sets = await Promise.all(plan.owners.map((owner) => this.#read(owner, { ...plan, key })));
+    return sets.every((set) => set !== undefined) ? sets : undefined;
+  }
+
+  async #trim(plan: TrimPlan, key: Uint8Array): Promise<void> {
+    const { peers, strategies, watermarks } = this.#dependencies;
+    const { keyspaceId, partition, epoch, owners, floor } = plan;
+    const { watermark } = watermarks.of(plan);
+    const sets = await this.readOwners(plan, key);
+    if (sets === undefined || !this.#isCurrent(plan)) return;
+    // The sets may all have been purged, or their context may still be too long. Neither can be encoded.
+    const record = unlessMalformed(() => encodeSiblings(trimSets(sets, floor, strategies.siblings.merge)));
+    if (record === undefined) return;
+    const message = { type: 'repair-write', partition, key, ...record, watermark } as const;
+    await Promise.all(owners.map((to) => peers.call({ to, keyspaceId, epoch, message })));
+  }
+
+  /** False if a replica may exist that was not sealed and read. */
+  #isCurrent(plan: TrimPlan): boolean {
+    const { ownership, topology } = this.#dependencies;
+    if (topology().state.partitions !== plan.partitions || !this.#mayTrim) return false;
+    return isSameSet(ownersIn(topology(), plan), plan.owners) && ownership.mayCompare(plan);
+  }
+
+  /** Resolves to undefined if the owner does not answer, or has lost the record. */
+  async #read(
+    to: string,
+    { keyspaceId, partition, epoch, key }: PlannedKey,
+  ): Promise<SiblingSet<SiblingValue> | undefined> {
+    const message = { type: 'replica-read', partition, key, want: 'value' } as const;
+    const held = await this.#dependencies.peers.call({ to, keyspaceId, epoch, message });
+    if (held.type === 'error') return undefined;
+    return held.found === 'value' ? unlessMalformed(() => decodeSiblings(held)) : noSiblings;
+  }
+}
+
+function unlessMalformed<Result>(make: () => Result): Result | undefined {
+  try {
+    return make();
+  } catch (error) {
+    if (error instanceof WireError) return undefined;
+    throw error;
+  }
+}
