@@ -1,5 +1,6 @@
 /** Checks what the disks hold after the nodes have shut down. */
 import { shortVersion, type StoredCopy, type Violation } from '../history/history.ts';
+import type { ContextLimits } from '../options/cluster-options.ts';
 
 interface InspectedDisk {
   readonly copies: readonly StoredCopy[];
@@ -27,4 +28,19 @@ export function checkDisks(disks: readonly InspectedDisk[], purgedUpTo: number):
     found.push({ check: 'deletion-kept', message });
   }
   return found.map((violation) => ({ ...violation, operations: [] }));
+}
+
+/** @param trimmedUpTo in milliseconds since 1970. A long context must have no spare entry from before this time */
+export function checkContexts(
+  disks: readonly InspectedDisk[],
+  { maxEntries }: ContextLimits,
+  trimmedUpTo: number,
+): Violation[] {
+  return disks.flatMap(({ copies }) =>
+    copies.flatMap(({ replica, key, context }) => {
+      if (context === undefined || context.entries <= maxEntries || context.oldestSpareMs >= trimmedUpTo) return [];
+      const message = `the context of ${key} at ${replica} has ${context.entries} entries, and an old one is spare`;
+      return [{ check: 'context-trimmed', key, operations: [], message }];
+    }),
+  );
 }

@@ -120,6 +120,7 @@ export class SimulatedCluster {
       codec: options.compress ? new ZstdCodec() : noCodec,
       jobWaitMs: options.jobWaitMs,
       replacements,
+      contexts: options.contexts,
       declaredDown,
       chargesBatches: this.#config.chargesBatches,
       autoscaler: this.#config.autoscaler,

@@ -25,6 +25,8 @@ import type { Machine } from '../world/machine.ts';
 import type { Endpoint } from '../world/network/endpoint.ts';
 import type { TcpNetwork } from '../world/network/tcp.ts';
 import type { World } from '../world/world.ts';
+import type { ContextLimits } from '../options/cluster-options.ts';
+import { withContextLimits } from './context-limits.ts';
 import { encodeGreeting, frameIn } from './greeted-frame.ts';
 import { GreetingChecker } from './greeting-checker.ts';
 import { chargeBatches, NodeWork } from './node-work.ts';
@@ -57,6 +59,7 @@ export interface SimulatedNodeConfig {
   /** Mean time until a flush or a compaction begins, in milliseconds. */
   readonly jobWaitMs: number;
   readonly replacements: Replacements;
+  readonly contexts?: ContextLimits | undefined;
   /** The node could not start, stopped by itself, or failed to close. */
   readonly ended: (node: SimulatedNode, what: string, error: unknown) => void;
   /** Called when the node refuses the greeting from this address. Default: its sender never learns why. */
@@ -215,7 +218,8 @@ export class SimulatedNode {
   start(create: boolean = this.#joined !== undefined && !this.#hasBegun): void {
     const incarnation = this.machine.start();
     const { topology, nodeId, options, replacements, tcp: network, address } = this.config;
-    const strategies = this.#watched(replacements.strategies?.(defaultStrategies) ?? defaultStrategies, incarnation);
+    const defaults = withContextLimits(defaultStrategies, this.config.contexts);
+    const strategies = this.#watched(replacements.strategies?.(defaults) ?? defaults, incarnation);
     let connection: { readonly endpoint: Endpoint; readonly greeting: Uint8Array } | undefined;
     const work = new NodeWork(incarnation);
     this.#send = (to, frame) => {

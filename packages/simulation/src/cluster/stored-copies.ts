@@ -2,11 +2,11 @@
  * Reads the final state of the replicas from their disks. A separate storage engine bypasses the node and its caches.
  */
 import type { Topology } from '@kv/cluster-node';
-import { mayBecomePurgeable, readTreesFile } from '@kv/cluster-node/internal';
+import { lowestUsefulFloor, mayBecomePurgeable, readTreesFile } from '@kv/cluster-node/internal';
 import { openManifestImage } from '@kv/lsm-storage';
 import { type StorageClock, StorageEngine, StorageError } from '@kv/lsm-storage/core';
-import { type DataKey, decodeAcceptorKey, decodeDataKey, encodeDataKey, versionOfMeta } from '@kv/wire';
-import { copyBytes, deadlineOfMeta, storageKinds } from '@kv/wire/internal';
+import { type DataKey, decodeAcceptorKey, decodeDataKey, decodeSiblings, encodeDataKey, versionOfMeta } from '@kv/wire';
+import { copyBytes, deadlineOfMeta, isSiblingSetMeta, storageKinds } from '@kv/wire/internal';
 import { hashBytes, textOf } from '../history/fingerprint.ts';
 import type { StoredCopy } from '../history/history.ts';
 import { bucketOf } from '../history/range-names.ts';
@@ -119,5 +119,8 @@ function copyOf(
   }
   // One replica may have dropped the bytes of an expired value before another, so only the meta is compared.
   const stored = entry.deadline === 0 && entry.value !== undefined ? [entry.value] : [];
-  return [{ ...copy, version: versionOfMeta(entry.meta), bytes: hashBytes(entry.meta, ...stored) }];
+  const held = { ...copy, version: versionOfMeta(entry.meta), bytes: hashBytes(entry.meta, ...stored) };
+  if (!isSiblingSetMeta(entry.meta) || entry.value === undefined) return [held];
+  const set = decodeSiblings({ meta: entry.meta, value: entry.value });
+  return [{ ...held, context: { entries: set.context.size, oldestSpareMs: lowestUsefulFloor(set) } }];
 }

@@ -6,6 +6,14 @@ export interface OneCopy {
   readonly growsAfterShare?: number;
 }
 
+/** Limits of sibling sets that are low enough for the few actors of a run. */
+export interface ContextLimits {
+  /** A context with more entries is trimmed. */
+  readonly maxEntries: number;
+  /** The writes that a set remembers. Each keeps the entry of its actor. */
+  readonly writes: number;
+}
+
 export interface ClusterOptions {
   readonly nodes: number;
   /** If set, the first node is so heavy that it owns all partitions but two. See `one-copy.ts`. */
@@ -54,4 +62,6 @@ export interface ClusterOptions {
    */
   readonly peerQueueBytes: number;
   readonly purge: PurgeOptions;
+  /** Default: the limits of production, which a run does not reach. */
+  readonly contexts?: ContextLimits;
 }

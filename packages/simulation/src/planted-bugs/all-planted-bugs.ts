@@ -2,6 +2,7 @@
 import * as atomic from './atomic-bugs.ts';
 import * as caughtUp from './caught-up-bugs.ts';
 import * as centres from './centre-bugs.ts';
+import * as contexts from './context-bugs.ts';
 import * as eventual from './eventual-bugs.ts';
 import * as healing from './healing-bugs.ts';
 import * as hedging from './hedging-bugs.ts';
@@ -34,6 +35,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   ...showing('watch', watch),
   ...showing('strong-watch', strongWatch),
   ...showing('siblings', siblings),
+  ...showing('siblings', contexts).map((bug) => ({ ...bug, needsShortContexts: true })),
   ...showing('strong', strong),
   ...showing('strong', sharedGets),
   ...showing('mixed', mixed),

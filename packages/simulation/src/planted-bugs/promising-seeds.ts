@@ -93,6 +93,11 @@ const readsFromRuns: Condition = ({ options: { cluster, keyspaces } }) =>
 const losesPower: Condition = ({ plan }) => plan.filter(({ kind }) => kind === 'crash').length > 3;
 const purges: Condition = ({ options }) => purgesTombstones(options.cluster.purge);
 const purgesSoon: Condition = (drawn) => purges(drawn) && !needsLeaps(drawn.options.cluster.purge);
+/** Most entries of a context are then spare. */
+const trimsOften = [
+  ({ options: { cluster } }: Drawn) => cluster.contexts?.writes === 1 && cluster.contexts.maxEntries < 3,
+  keyspace('siblings', ({ keys, replicas, ttlShare }) => replicas > 2 && keys > 5 && ttlShare === 0),
+];
 const repairs: Condition = ({ options }) => options.cluster.repairIntervalMs <= 60_000;
 const framesOvertake: Condition = ({ options }) => options.network.mode === 'datagram' && options.network.jitterMs > 3;
 const staysWhole = hasNo('bit-rot', 'wipe');
@@ -206,11 +211,13 @@ export const conditionsOfBugs: Readonly<Record<string, readonly Condition[]>> = 
   'copies-over-leftovers': halvesMove,
   'counts-first-replica': [({ sites }) => sites?.added.some((site) => sites.replicas[site] === 3) === true],
   'counts-hint-twice': [keyspace('eventual', ({ sloppy }) => sloppy), ownersMissWrites],
+  'drops-oldest-entry': [...trimsOften, keyspace('siblings', usesMajorities), ownersMissWrites],
   'drops-last-segment': [losesPower],
   'expires-held-values': [({ options }) => options.clockSpreadMs <= 10],
   'awaits-nobody': [...isCutOffAndRemoved, purgesSoon, awaitsRemoved(true)],
   'entry-after-record': [({ options }) => options.cluster.cacheBytes <= 4096],
   'erases-whole-bucket': halvesMove,
+  'floor-covers-all': [...trimsOften, purgesSoon],
   'forgets-departures': [hasOneCopy, ({ copiesMove }) => copiesMove === true],
   'forgets-hints-early': [keyspace('eventual', ({ sloppy }) => sloppy), ownersMissWrites],
   'forgets-local-writes': [losesLocalWrites],
@@ -247,6 +254,7 @@ export const conditionsOfBugs: Readonly<Record<string, readonly Condition[]>> = 
   'keeps-leftovers': halvesMove,
   'keeps-one-line': [burstOfChanges],
   'locks-by-unsure-clock': [restartsUncorrected, ({ options }) => options.leaps.length === 0],
+  'merge-ignores-floor': [...trimsOften, purgesSoon, staysWhole],
   'missed-split-is-move': [missesSplit, agreesSoon, keyspace('eventual', ({ keys }) => keys > 5)],
   'no-directory-sync': [losesPower],
   'no-repair-before-answer': [keyspace('eventual', usesMajorities), ownersMissWrites, framesOvertake],
@@ -319,6 +327,14 @@ export const conditionsOfBugs: Readonly<Record<string, readonly Condition[]>> = 
   'swallows-disk-full': [has('disk-full')],
   'tears-one-write': [losesPower],
   'tree-forgets-replaced': [repairs, staysWhole, ownersMissWrites],
+  'trims-own-set': [
+    ...trimsOften,
+    purgesSoon,
+    (drawn) => !repairs(drawn),
+    keyspace('siblings', ({ quorums }) => quorums.every(({ w }) => w === 1)),
+    has('partition', 'one-way-cut'),
+  ],
+  'trims-without-seal': [...trimsOften, ownersMissWrites, ({ options }) => options.clockSpreadMs >= 200],
   'trusts-own-clock': [keyspace('eventual', ({ ttlShare }) => ttlShare > 0)],
   'waits-for-slow-replica': [({ latency }) => latency?.cause.kind === 'pauses' && latency.nodes === 3],
   'watch-tells-accepted': [hasThreeCopies],

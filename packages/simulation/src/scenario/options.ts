@@ -4,7 +4,14 @@
  */
 import type { ClusterOptions } from '../options/cluster-options.ts';
 import type { KeyspaceOptions } from '../options/keyspace-options.ts';
-import { drawHintMaxAgeMs, drawLeaps, drawPurge, type Leap, never } from '../options/purge-options.ts';
+import {
+  drawHintMaxAgeMs,
+  drawLeaps,
+  drawPurge,
+  type Leap,
+  never,
+  purgesTombstones,
+} from '../options/purge-options.ts';
 import type { DiskOptions } from '../world/disk/disk-options.ts';
 import type { SeededRandom } from '../world/kernel/seeded-random.ts';
 import type { NetworkOptions } from '../world/network/network-options.ts';
@@ -82,6 +89,20 @@ export function watched(options: ScenarioOptions, random: SeededRandom, mayHaveT
   }));
   // In a budget of a few requests, the keys of a watcher would leave no room for a single read.
   return { ...options, keyspaces, cluster: { ...options.cluster, requestBytes: ampleBytes } };
+}
+
+/**
+ * Makes the nodes trim sibling contexts of a few entries. An entry must be as old as a purged tombstone, so more of these seeds purge
+ * within seconds, and their sets remember few writes.
+ */
+export function withShortContexts(options: ScenarioOptions, random: SeededRandom): ScenarioOptions {
+  const isQuick = !purgesTombstones(options.cluster.purge) && random.chance(0.5);
+  const purge = isQuick ? { afterMs: 4000, intervalMs: 500 } : options.cluster.purge;
+  const contexts = {
+    maxEntries: random.pick([1, 2, 3]),
+    writes: purgesTombstones(purge) ? random.pick([1, 2, 4]) : 32,
+  };
+  return { ...options, cluster: { ...options.cluster, purge, contexts } };
 }
 
 /** Removes every cause of failed operations: clock offsets, disk stalls, full queues and short timeouts. */

@@ -39,6 +39,8 @@ export interface PlantedBug extends Replacements {
   readonly needsNeighbours?: boolean;
   /** True if the bug shows only where keys have one copy. */
   readonly needsOneCopy?: boolean;
+  /** True if the bug shows only where sibling contexts are trimmed. */
+  readonly needsShortContexts?: boolean;
 }
 
 /** The scenario in which the tests search for a bug. */
@@ -53,9 +55,11 @@ export function harmless({
   needsSplits = false,
   needsOneCopy = false,
   needsNeighbours = false,
+  needsShortContexts = false,
 }: PlantedBug): PlantedBug {
   const settings = { ...(within && { within }), ...(createClient && { createClient: createClientWith }) };
-  return { name: 'none', wrong: 'does nothing wrong', ...settings, needsSplits, needsOneCopy, needsNeighbours };
+  const needs = { needsSplits, needsOneCopy, needsNeighbours, needsShortContexts };
+  return { name: 'none', wrong: 'does nothing wrong', ...settings, ...needs };
 }
 
 /**
@@ -80,6 +84,10 @@ export function splitShareOf(scenario: ScenarioName, bug: PlantedBug | undefined
 /** In a run with a planted bug, nodes join beside others only if the bug needs that, and then always. */
 export function sharingShareOf(scenario: ScenarioName, bug: PlantedBug | undefined): number {
   return bug === undefined ? (scenarios[scenario].sharing ?? 0) : Number(bug.needsNeighbours === true);
+}
+
+export function hasShortContexts(scenario: ScenarioName, bug: PlantedBug | undefined): boolean {
+  return scenarios[scenario].hasShortContexts === true && (bug === undefined || bug.needsShortContexts === true);
 }
 
 /** A run with a planted bug begins with one copy only if the bug needs that, and then always. */

@@ -40,6 +40,8 @@ export interface Scenario {
    * bug does so only if the bug needs it.
    */
   readonly hasRareUses?: boolean;
+  /** True if sibling contexts of a few entries are trimmed. A run with a planted bug does so only if the bug needs it. */
+  readonly hasShortContexts?: boolean;
 }
 
 /**
@@ -86,7 +88,7 @@ export type ScenarioName = (typeof scenarioNames)[number];
 export const scenarios: Readonly<Record<ScenarioName, Scenario>> = {
   eventual: { keyspaces: ['eventual'], faults: true, hasSdk: true },
   strong: { keyspaces: ['strong'], faults: true, hasSdk: true },
-  siblings: { keyspaces: ['siblings'], faults: true, hasSdk: true },
+  siblings: { keyspaces: ['siblings'], faults: true, hasSdk: true, hasShortContexts: true },
   mixed: {
     keyspaces: ['eventual', 'strong', 'siblings'],
     faults: true,
@@ -111,6 +113,7 @@ export const scenarios: Readonly<Record<ScenarioName, Scenario>> = {
     bank: 0.3,
     hasRareUses: true,
     hasFocus: true,
+    hasShortContexts: true,
   },
   centres: { keyspaces: ['centres'], faults: true, hasSdk: true },
   recovery: { keyspaces: ['eventual'], faults: true },

@@ -4,7 +4,7 @@
  */
 import { Bank, drawBankKeyspace } from '../bank/bank.ts';
 import { type Availability, availabilityOf, checkAvailability } from '../checkers/availability.ts';
-import { checkDisks } from '../checkers/check-disks.ts';
+import { checkContexts, checkDisks } from '../checkers/check-disks.ts';
 import { RealClient } from '../cluster/real-client.ts';
 import type { ScanClient } from '../cluster/scan-client.ts';
 import { SimulatedCluster } from '../cluster/simulated-cluster.ts';
@@ -32,8 +32,8 @@ import { type Client, makeClients, makeScanners } from './make-clients.ts';
 import { MembershipChanges, type Risks } from './membership-changes.ts';
 import { Nemesis } from './nemesis.ts';
 import { drawCopies } from './one-copy.ts';
-import { calmed, type ScenarioOptions, toleratesLoss, watched, withAbsentSince } from './options.ts';
-import { bankShareOf, type PlantedBug, sdkOf, sharingShareOf, splitShareOf } from './planted-bug.ts';
+import { calmed, type ScenarioOptions, toleratesLoss, watched, withAbsentSince, withShortContexts } from './options.ts';
+import { bankShareOf, hasShortContexts, type PlantedBug, sdkOf, sharingShareOf, splitShareOf } from './planted-bug.ts';
 import { Probes } from './probes.ts';
 import { Recorder } from './recorder.ts';
 import { Renames } from './renames.ts';
@@ -93,6 +93,8 @@ export class Simulation {
   readonly #violations: Violation[] = [];
   /** See `checkDisks`. */
   #purgedUpTo = 0;
+  /** See `checkContexts`. */
+  #trimmedUpTo = 0;
 
   constructor(settings: SeedSettings) {
     const { scenario, seed, without, bug, onTrace } = settings;
@@ -103,7 +105,8 @@ export class Simulation {
     const isWatched = mayWatch && random.fork('watched').chance(scenarios[scenario].watched ?? 0);
     const witness = isWatched ? new WatchWitness(random.fork('shared-positions').chance(0.5)) : undefined;
     const hasRareUses = (bug === undefined || bug.within === 'mixed') && scenarios[scenario].hasRareUses === true;
-    const usual = withSplits(drawCopies(random, scenario, bug), random, splitShareOf(scenario, bug));
+    const split = withSplits(drawCopies(random, scenario, bug), random, splitShareOf(scenario, bug));
+    const usual = hasShortContexts(scenario, bug) ? withShortContexts(split, random.fork('contexts')) : split;
     const copiesMove = random.fork('moving').chance(moving) || usual.cluster.oneCopy?.growsAfterShare !== undefined;
     const plain = hasRareUses ? withAbsentSince(usual, random.fork('absent-since')) : usual;
     const drawn = isWatched ? watched(plain, random.fork('changes'), bug === undefined) : plain;
@@ -367,6 +370,7 @@ export class Simulation {
     const { purge } = this.options.cluster;
     if (!purgesTombstones(purge)) return;
     const clocks = [...this.#cluster.nodes.values()].map(({ machine }) => machine.wallClock.wallMs());
+    this.#trimmedUpTo = Math.min(...clocks);
     if (needsLeaps(purge)) {
       this.#purgedUpTo = Math.min(...clocks) + purge.afterMs;
       this.world.leap(2 * purge.afterMs);
@@ -391,8 +395,11 @@ export class Simulation {
     const read = Promise.all(unwiped.map((node) => readStoredCopies(node, topology, keys)));
     const disks = await this.#await('the disks could not be read', read);
     // If all members are present and no disk is damaged, nothing may hold the purge back.
-    const purgedUpTo = nodes.every(({ isOut, isDamaged }) => !isOut && !isDamaged) ? this.#purgedUpTo : 0;
+    const isWhole = nodes.every(({ isOut, isDamaged }) => !isOut && !isDamaged);
+    const purgedUpTo = isWhole ? this.#purgedUpTo : 0;
     this.#violations.push(...checkDisks(disks, purgedUpTo));
+    const { contexts } = this.options.cluster;
+    if (contexts !== undefined && isWhole) this.#violations.push(...checkContexts(disks, contexts, this.#trimmedUpTo));
     return disks.flatMap(({ copies }) => copies);
   }
 
