@@ -25,6 +25,8 @@ it('each call of the engine accepts an argument of another type, or throws a Sto
   const directory = join(home.path, 'store');
   const other = join(home.path, 'other');
   await using storage = await lsm.openStorage(directory, { durability: 'none', jobs: lsm.inlineJobs });
+  // An erasure would wait for the iterators of the first store.
+  await using erased = await lsm.openStorage(join(home.path, 'erased'), { durability: 'none', jobs: lsm.inlineJobs });
   await storage.put(key, value, { deadline: 2 ** 45 });
   await storage.flush();
   const run = readdirSync(directory).find((name) => name.endsWith('.run'));
@@ -102,6 +104,17 @@ it('each call of the engine accepts an argument of another type, or throws a Sto
       deleteRange: [key, end],
       compactRange: [key, end],
       setMemoryAside: [0],
+    }),
+    ...methodCalls('storage.', () => erased, {
+      erase: [
+        {
+          pace: 'full',
+          cut: { sequence: 0, segment: 0 },
+          except: [{ from: key, to: end }],
+          waitMs: 0,
+          onProgress: ignore,
+        },
+      ],
     }),
     'decision of apply': [(decision) => storage.apply(key, { meta, value }, () => decision), { meta, value }],
     'decision of applyBatch': [(operations) => storage.applyBatch([key], () => operations), []],

@@ -64,6 +64,8 @@ const MAX_EXTENT_BYTES = 8 * 1024 * 1024;
 
 /** Zeros are written up to the next multiple of this size. More would be a noticeable pause for the waiting writers. */
 const ZEROS: Uint8Array = new Uint8Array(256 * 1024);
+/** The first step is short, because many segments get only a few groups, as in a short opening or after an erasure. */
+const FIRST_ZEROS_BYTES = 16 * 1024;
 /** Zeros are written only if this many groups fit into them. For larger groups they cost as much as they save. */
 const MIN_GROUPS_AHEAD = 4;
 
@@ -264,7 +266,8 @@ export class CommitLog {
 
   async #writeZeros(active: ActiveSegment, end: number): Promise<void> {
     if (end <= active.written) return;
-    const written = Math.ceil(end / this.#aheadBytes) * this.#aheadBytes;
+    const step = Math.min(this.#aheadBytes, end <= FIRST_ZEROS_BYTES ? FIRST_ZEROS_BYTES : Infinity);
+    const written = Math.ceil(end / step) * step;
     if (written > end) await active.file.write(end, [ZEROS.subarray(0, written - end)]);
     this.#zerosWritten += written - end;
     active.written = written;
