@@ -9,6 +9,7 @@ import { pacer, type Pace } from '../io/pacer.ts';
 import type { DiskReader } from '../io/read-queue.ts';
 import type { ReadsUnderWay } from '../io/reads-under-way.ts';
 import type { Maintenance } from '../maintenance/maintenance.ts';
+import { monotonicMsOf } from '../ports/clock.ts';
 import type { Disposal } from '../ports/job.ts';
 import type { StoragePorts } from '../ports/storage-ports.ts';
 import type { Store } from '../store/store.ts';
@@ -31,6 +32,8 @@ export interface ErasureDependencies extends Pick<StoragePorts, 'fileSystem' | '
 const MIN_BYTES_PER_SECOND = 4 * 1024 * 1024;
 /** The time in which a background pass may read and write as many bytes as the store has. */
 const SECONDS_PER_STORE = 12 * 60 * 60;
+/** No garbage is collected during a plan of the pass, so the plan must not fall behind the writes. */
+const BYTES_PER_WRITTEN_BYTE = 2;
 /** A wait checks the signal this often. */
 export const POLL_MS = 250;
 /** A plan goes on while the disk has room for this many fragments. */
@@ -46,6 +49,7 @@ export class ErasurePass {
   heldBy: readonly ErasureObstacle[] = [];
   readonly #isHurried: () => boolean;
   readonly #pace: Pace;
+  readonly #began: { readonly atMs: number; readonly loggedBytes: number };
   #stage: ErasureProgress['stage'] = 'log';
   /** The part of the whole pass that the current step covers. */
   #span = { from: 0, to: 0 };
@@ -58,6 +62,7 @@ export class ErasurePass {
     this.cut = options.cut;
     this.disposal = dependencies.maintenance.jobs.disposal(true);
     this.#isHurried = isHurried;
+    this.#began = { atMs: monotonicMsOf(dependencies.clock), loggedBytes: dependencies.log.bytesAppended };
     this.#pace = pacer(() => (isHurried() ? 0 : this.#backgroundRate()), dependencies.clock);
   }
 
@@ -176,6 +181,9 @@ export class ErasurePass {
   }
 
   #backgroundRate(): number {
-    return Math.max(MIN_BYTES_PER_SECOND, storeBytesOf(this.use.store) / SECONDS_PER_STORE);
+    const { store, log, clock } = this.use;
+    const seconds = Math.max(1, (monotonicMsOf(clock) - this.#began.atMs) / 1000);
+    const writeRate = (log.bytesAppended - this.#began.loggedBytes) / seconds;
+    return Math.max(MIN_BYTES_PER_SECOND, storeBytesOf(store) / SECONDS_PER_STORE, BYTES_PER_WRITTEN_BYTE * writeRate);
   }
 }

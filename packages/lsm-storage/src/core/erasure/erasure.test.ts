@@ -166,6 +166,15 @@ describe('the pace of erase', () => {
     expect(clock.now() - start).toBeLessThan(1500);
   });
 
+  it('follows the rate of the writes', async () => {
+    const { clock, engine } = await largeScene();
+    const [start, erasing] = [clock.now(), engine.erase()];
+    while (clock.sleeping === 0) await isSettled(erasing);
+    await engine.put(bytes('large'), new Uint8Array(7 << 20));
+    while (!(await isSettled(erasing))) clock.advance(20);
+    expect(clock.now() - start).toBeLessThan(600);
+  });
+
   it('rises when a call at full pace waits', async () => {
     const { clock, engine, erase } = await largeScene();
     const slow = engine.erase();
