@@ -16,8 +16,8 @@ const twenty: fc.Arbitrary<Step[]> = fc.array(fc.record({ join: fc.boolean(), wh
   maxLength: 20,
 });
 
-describe('a fresh allocation', () => {
-  it('owns floor or ceiling of the weight share, and holds copies within max(5 %, 2) of the ideal', () => {
+describe('allocate() without a previous ring', () => {
+  it('gives each server the floor or ceiling of its share of partitions, and copies within max(5 %, 2) of the ideal', () => {
     const partitions = fc.constantFrom(64, 128, 256, 256, 256, 512, 1024);
     fc.assert(
       fc.property(arbitraryServers({ maxServers: 50 }), partitions, copiesCount, (servers, q, copies) => {
@@ -29,7 +29,7 @@ describe('a fresh allocation', () => {
     );
   });
 
-  it('is the same ring for the same servers in any order', () => {
+  it('returns the same ring for the same servers in any order', () => {
     fc.assert(
       fc.property(arbitraryServers({ maxServers: 20 }), copiesCount, (servers, copies) => {
         const reversed = [...servers].reverse();
@@ -39,7 +39,7 @@ describe('a fresh allocation', () => {
     );
   });
 
-  it('balances within each data centre', () => {
+  it('balances the copies within each data centre', () => {
     const servers = numbered(12, (i) => ({
       dataCentre: i < 5 ? 'west' : 'east',
       rack: `r${i % 4}`,
@@ -56,13 +56,13 @@ describe('a fresh allocation', () => {
     }
   });
 
-  it('gives every server a partition while there are enough, and one partition to one server', () => {
+  it('gives every server a partition if there are enough, and a single partition to one server', () => {
     const ring = allocate({ servers: numbered(64, (i) => ({ weight: 1 + (i % 8) })), partitions: 64 });
     expect(new Set(ring.owners()).size).toBe(64);
     expect(allocate({ servers: numbered(3), partitions: 1 }).preferenceList(0, 3)).toHaveLength(1);
   });
 
-  it('spreads what a server that is down would serve over many: each of 10 is followed by at least 6 others', () => {
+  it('spreads the load of a down server: each of 10 servers has at least 6 different first fallbacks', () => {
     const ring = allocate({ servers: numbered(10) });
     const lists = ring.preferenceLists(3);
     for (const down of ring.servers) {
@@ -79,8 +79,8 @@ describe('a fresh allocation', () => {
   });
 });
 
-describe('an allocation that follows another', () => {
-  it('stays balanced over 20 joins and leaves, with racks even or uneven', () => {
+describe('allocate() with a previous ring', () => {
+  it('keeps the ring balanced over 20 joins and leaves, with even or uneven racks', () => {
     fc.assert(
       fc.property(
         arbitraryServers({ minServers: 20, maxServers: 20 }),
@@ -99,7 +99,7 @@ describe('an allocation that follows another', () => {
     );
   });
 
-  it('moves at most 1.05 times what the ideals ask for, or N copies more, 95 % of a join to the joiner', () => {
+  it('moves at most max(1.05 × ideal, ideal + N) copies, and sends 95 % of the moves of a join to the new server', () => {
     fc.assert(
       fc.property(
         arbitraryServers({ minServers: 20, maxServers: 20, maxRacks: 0 }),
@@ -118,7 +118,7 @@ describe('an allocation that follows another', () => {
     );
   });
 
-  it('keeps both bounds with as many servers in each rack', () => {
+  it('meets the movement limit and the 95 % target for joins if the racks are about equal in size', () => {
     const servers = numbered(14, (i) => ({ rack: `r${i % 4}` }));
     const joins = Array.from({ length: 6 }, () => ({ join: true, which: 0 }));
     for (const change of changesOf(servers, 8, joins, 256, 3)) {
@@ -128,7 +128,7 @@ describe('an allocation that follows another', () => {
     }
   });
 
-  it('searches again where the first search sends too little of a join to the joiner', () => {
+  it('searches again if the first search sends under 95 % of the moves to the new server', () => {
     const weights = [4, 4, 1, 2, 2, 2, 2, 1];
     const racks = ['r1', 'r0', 'r1', 'r1', 'r0', 'r1', 'r1', 'r1'];
     const servers = weights.map((weight, i) => ({ id: `s${i}`, weight, rack: racks[i]! }));
@@ -142,7 +142,7 @@ describe('an allocation that follows another', () => {
     expect(balanceOf(to, 3).worstDeviation).toBeLessThanOrEqual(1);
   });
 
-  it('is the same for the same input, and the ring before where nothing changed', () => {
+  it('is deterministic, and returns the previous ring if the servers are unchanged', () => {
     const servers = numbered(9, (i) => ({ weight: 1 + (i % 3) }));
     const before = allocate({ servers: servers.slice(1) });
     const some = allocate({ servers, previous: before });
@@ -150,7 +150,7 @@ describe('an allocation that follows another', () => {
     expect(allocate({ servers: [...servers].reverse(), previous: some })).toBe(some);
   });
 
-  it('is the same in steps, between which the caller does something else', () => {
+  it('returns the same ring as allocateInSteps(), which yields between steps', () => {
     const options = { servers: numbered(9), previous: allocate({ servers: numbered(8) }) };
     const steps = allocateInSteps(options);
     let count = 0;
@@ -160,7 +160,7 @@ describe('an allocation that follows another', () => {
     expect(step.value.owners()).toEqual(allocate(options).owners());
   });
 
-  it('follows a change of weight: the heavier server gains, and the others change little', () => {
+  it('rebalances after a change of weight, with at most 1.1 times the ideal movement', () => {
     const before = allocate({ servers: numbered(8) });
     const servers = numbered(8, (i) => ({ weight: i === 3 ? 2 : 1 }));
     const to = allocate({ servers, previous: before });
@@ -184,7 +184,7 @@ describe('an allocation that follows another', () => {
     );
   });
 
-  it('replaces every server at once, and a ring that it did not make', () => {
+  it('balances a ring from ringOf(), also if every server is replaced at once', () => {
     const stranger = ringOf(
       numbered(2),
       Array.from({ length: 64 }, (_, i) => (i < 32 ? 0 : 1)),
@@ -198,7 +198,7 @@ describe('an allocation that follows another', () => {
     }
   });
 
-  it('refuses to change the partitions, to follow hashed tokens, and counts that are none', () => {
+  it('rejects another partition count, a hashed ring as `previous`, and invalid counts', () => {
     const servers = numbered(2);
     const previous = allocate({ servers, partitions: 64 });
     const differ = expect.objectContaining({ code: 'RINGS_DIFFER' }) as Error;

@@ -25,7 +25,7 @@ export interface AllocateOptions {
   readonly partitions?: number;
   /** The number of copies to balance for, default 3. Lists for other counts are available, but less well balanced. */
   readonly copies?: Copies;
-  /** The current ring, of which the new one keeps as much as it can. It may have other servers, weights and racks. */
+  /** The current ring. The new ring keeps as many of its copies in place as possible. Servers, weights and racks may differ. */
   readonly previous?: Ring;
 }
 

@@ -4,13 +4,13 @@ import { planMovement } from './plan-movement.ts';
 import { shares } from './shares.ts';
 import { numbered } from './testing/server-arbitraries.test.ts';
 
-describe('the ring of hashed tokens', () => {
-  it('is the same for the same servers in any order', () => {
+describe('hashedRing()', () => {
+  it('returns the same ring for the same servers in any order', () => {
     const servers = numbered(7, (i) => ({ weight: 1 + i / 2 }));
     expect(hashedRing({ servers: [...servers].reverse() })).toEqual(hashedRing({ servers }));
   });
 
-  it('gives shares near the weights, nearer with more virtual nodes', () => {
+  it('gives shares that approach the weights as the number of virtual nodes grows', () => {
     const servers = numbered(10, (i) => ({ weight: [1, 2, 4][i % 3]! }));
     const total = servers.reduce((sum, server) => sum + server.weight, 0);
     const worst = (vnodesPerWeight: number): number =>
@@ -24,7 +24,7 @@ describe('the ring of hashed tokens', () => {
   });
 
   it.each([1e-9, 0.001, 2 ** 36, 1e307])(
-    'with vnodesPerServer is the same for weights that are %d times as large',
+    'with vnodesPerServer, returns the same owners if all weights are multiplied by %d',
     (unit) => {
       const ownersAt = (scale: number): Uint16Array =>
         hashedRing({ servers: numbered(3, (i) => ({ weight: scale * 2 ** i })), vnodesPerServer: 70 }).owners();
@@ -42,7 +42,7 @@ describe('the ring of hashed tokens', () => {
     expect(() => hashedRing({ servers, vnodesPerServer: NaN })).toThrow('vnodesPerServer must be a number > 0');
   });
 
-  it('moves on a join only what the joiner gets, without knowing the ring before (Karger 1997: monotone)', () => {
+  it('moves copies only to the new server on a join, without knowing the previous ring (Karger 1997: monotone)', () => {
     const before = hashedRing({ servers: numbered(5) });
     const after = hashedRing({ servers: numbered(6) });
     const plan = planMovement(before, after, 3);
@@ -51,7 +51,7 @@ describe('the ring of hashed tokens', () => {
     expect(plan.share).toBeCloseTo(share, 9);
   });
 
-  it('gives a token that two servers hash to to the lower id, and every server at least one virtual node', () => {
+  it('gives a colliding token to the server with the lower id, and rounds a tiny weight up to one virtual node', () => {
     const ring = hashedRing({ servers: numbered(2, () => ({ weight: 0.001 })), hash: () => 7 });
     expect(ring.partitions).toBe(1);
     expect(ring.ownerOf(0).id).toBe('s00');

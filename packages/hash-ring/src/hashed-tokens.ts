@@ -6,12 +6,12 @@ import { finishHash, mixBlocks } from './ring/hash.ts';
 import type { Server } from './ring/server.ts';
 import { tokenCount } from './ring/token.ts';
 
-/** A table counts as that of a hashed ring only if the chance of an accidental match is below 2 to the minus this. */
+/** An owner table counts as that of a hashed ring only if the chance of an accidental match is below 2^-minEvidenceBits. */
 const minEvidenceBits = 40;
 
 const utf8 = /* @__PURE__ */ new TextEncoder();
 const [numberSign, zero] = [0x23, 0x30];
-/** The `#` and the digits of a virtual node. */
+/** The maximum length of the suffix of a virtual node's name: `#` and its number. */
 const maxSuffixBytes = 11;
 
 /**
@@ -74,7 +74,7 @@ class OrderedTokens {
 
   constructor(capacity: number) {
     this.#slotsPerToken = (2 * capacity) / tokenCount;
-    // The last third takes what overflows, so that a search never wraps around.
+    // The last third of the slots takes the overflow, so that probing never wraps around.
     this.#tokens = new Uint32Array(3 * capacity);
     this.#servers = new Uint16Array(3 * capacity);
   }

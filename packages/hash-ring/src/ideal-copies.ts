@@ -64,7 +64,7 @@ function fillZone(
   }
 }
 
-/** Slack for rounding in sums, so that a goal equal to the most that can be held is reached. */
+/** Allows for floating-point error in sums, so that a goal equal to the full capacity counts as reached. */
 const nearly = 1 - 1e-12;
 
 /** Returns the lowest level at which the non-decreasing `amount` reaches the goal, by bisection to the last bit. */

@@ -7,9 +7,9 @@ import { balancedRings, greatestPartToJoiners } from './testing/every-ring.ts';
 import { leastMoves } from './testing/movement-bound.ts';
 
 /**
- * Why movement is an aim and no promise. Servers a to e of weights 1, 2, 3, 4, 2 share 64 partitions, three copies
- * each, and all is balanced; then e leaves. d must come to hold nearly every partition, and as many as it must own
- * decide in which.
+ * Shows why the limit on movement is a goal, not a guarantee. Servers a to e, of weights 1, 2, 3, 4 and 2, share 64 partitions
+ * with three copies each, and the ring is balanced. Then e leaves. Server d must now hold nearly every partition, and the
+ * partitions that d owns determine which ones it holds.
  */
 describe('a leave after which balance costs more than 1.05 times the ideal movement', () => {
   const weights = [1, 2, 3, 4, 2];
@@ -20,23 +20,23 @@ describe('a leave after which balance costs more than 1.05 times the ideal movem
   const to = allocate({ servers: left, previous: from });
   const { moved, ideal } = movementOf({ from, to, joined: undefined, copies: 3 });
 
-  it('begins with a ring that keeps every promise', () => {
+  it('starts from a balanced ring that meets all quotas', () => {
     expect(balanceOf(from, 3).offQuota).toEqual([]);
     expect(balanceOf(from, 3).worstDeviation).toBeLessThanOrEqual(1);
   });
 
-  it('moves at least 41 copies, where 35 would be allowed, whatever the allocator', () => {
+  it('forces any allocator to move at least 41 copies, although the goal is 35', () => {
     const prices = { copies: [0.361, 0.361, -0.643, 0], owned: [-0.027, -0.025, -0.017, -0.025] };
     expect(Math.max(1.05 * ideal, ideal + 3)).toBeCloseTo(35, 3);
     expect(leastMoves(from, left, 3, prices)).toBeGreaterThan(40);
   });
 
-  it('is balanced, at hardly more than that', () => {
+  it('is balanced by allocate() with at most 44 moves', () => {
     expect(balanceOf(to, 3).worstDeviation).toBeLessThanOrEqual(1);
     expect(moved).toBeLessThanOrEqual(44);
   });
 
-  it('has a bound that holds for any prices', () => {
+  it('leastMoves() stays at or below the actual number of moves for different prices', () => {
     for (const price of [0, 0.2, -0.4]) {
       const prices = { copies: [price, 0, -price, price], owned: [0, price, 0, -price] };
       expect(leastMoves(from, left, 3, prices)).toBeLessThanOrEqual(moved);
@@ -52,7 +52,7 @@ describe('a leave after which balance costs more than 1.05 times the ideal movem
  * comes first clockwise holds seven of the eight copies of their rack, or all: 4 was the ideal, and 6 the most. So
  * somebody else gains a copy, and with at most 8 moves to d that is more than 5 % of all.
  */
-describe('a join of which 95 % cannot go to the joiner', () => {
+describe('a join in which no allocator can send 95 % of the moves to the new server', () => {
   const servers: Server[] = [
     { id: 'a', weight: 1, rack: 'r1' },
     { id: 'b', weight: 1, rack: 'r1' },
@@ -61,16 +61,16 @@ describe('a join of which 95 % cannot go to the joiner', () => {
   const joined: Server = { id: 'd', weight: 1, rack: 'r2' };
   const from = ringOf(servers, [...'01010221'].map(Number));
 
-  it('begins with a ring that keeps every promise', () => {
+  it('starts from a balanced ring that meets all quotas', () => {
     expect(balanceOf(from, 2).offQuota).toEqual([]);
     expect(balanceOf(from, 2).worstDeviation).toBeLessThanOrEqual(1);
   });
 
-  it('sends at most six of seven moves there, in any of the balanced rings there are', { tags: 'thorough' }, () => {
+  it('sends at most 6/7 of the moves to the new server, in every possible balanced ring', { tags: 'thorough' }, () => {
     expect(greatestPartToJoiners(from, [...servers, joined], 2)).toBeCloseTo(6 / 7, 9);
   });
 
-  it('is balanced all the same, without a move that is not needed', () => {
+  it('is still balanced by allocate(), with at most 2 moves above the ideal', () => {
     const to = allocate({ servers: [...servers, joined], previous: from, copies: 2 });
     expect(balanceOf(to, 2).offQuota).toEqual([]);
     expect(balanceOf(to, 2).worstDeviation).toBeLessThanOrEqual(1);
@@ -78,14 +78,14 @@ describe('a join of which 95 % cannot go to the joiner', () => {
     expect(moved).toBeLessThanOrEqual(ideal + 2);
   });
 
-  // With one server, or no more of them than copies, nobody but the joiner can gain any.
+  // Omitted cases: with one server, or no more servers than copies, only the new server can gain copies.
   it.each([
     { partitions: 4, before: 2, copies: 1 },
     { partitions: 8, before: 2, copies: 1 },
     { partitions: 4, before: 3, copies: 1 },
     { partitions: 4, before: 3, copies: 2 },
   ])(
-    'has no smaller one of equal servers: $partitions partitions, $before servers, $copies copies',
+    'has no smaller example with equal servers: $partitions partitions, $before servers, $copies copies',
     { tags: 'thorough' },
     ({ partitions, before, copies }) => {
       let rings = 0;
@@ -105,7 +105,7 @@ describe('a join of which 95 % cannot go to the joiner', () => {
   );
 });
 
-/** Every way in which servers can share racks; last, each has one of its own. */
+/** Returns every way to group the servers into racks. In the last one, each server has its own rack. */
 function waysToShareRacks(servers: number): number[][] {
   if (servers === 1) return [[0]];
   return waysToShareRacks(servers - 1).flatMap((racks) =>

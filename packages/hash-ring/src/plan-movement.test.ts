@@ -9,8 +9,8 @@ import { numbered } from './testing/server-arbitraries.test.ts';
 
 const tables = fc.array(fc.nat(5), { minLength: 16, maxLength: 16 });
 
-describe('a movement plan', () => {
-  it('makes of the holders before exactly the holders after', () => {
+describe('planMovement()', () => {
+  it('returns moves that give a copy to every holder of the new ring', () => {
     fc.assert(
       fc.property(tables, tables, fc.integer({ min: 1, max: 4 }), (before, after, copies) => {
         const [from, to] = [ringOf(numbered(6), before), ringOf(numbered(6), after)];
@@ -35,7 +35,7 @@ describe('a movement plan', () => {
     );
   });
 
-  it('counts by server what comes and what may go', () => {
+  it('counts the incoming and outgoing copies of each server', () => {
     fc.assert(
       fc.property(tables, tables, (before, after) => {
         const [from, to] = [ringOf(numbered(6), before), ringOf(numbered(6), after)];
@@ -50,7 +50,7 @@ describe('a movement plan', () => {
     );
   });
 
-  it('relieves a server of the rack of the one that takes over', () => {
+  it('relieves a server in the same rack as the target', () => {
     const servers = numbered(4, (i) => ({ rack: i % 2 === 0 ? 'x' : 'y' }));
     const from = ringOf(servers.slice(0, 2), [0, 1]);
     const to = ringOf(servers, [2, 1]);
@@ -60,7 +60,7 @@ describe('a movement plan', () => {
     ]);
   });
 
-  it('relieves within a rack, and else within a data centre, whatever the order of the lists', () => {
+  it('relieves a server in the rack of the target, or else in its data centre, whatever the order of the lists', () => {
     const relieved = (servers: readonly Server[], copies: Copies): string[] =>
       planMovement(ringOf(servers.slice(0, 2), [0, 1]), ringOf(servers, [2, 3]), copies).moves.map(
         (move) => `${move.relieved?.id} by ${move.target.id}`,
@@ -74,14 +74,14 @@ describe('a movement plan', () => {
     expect(relieved(inCentres, { west: 1, east: 1 })).toEqual(expected);
   });
 
-  it('is empty from a ring to itself, and names no server to relieve where copies are added', () => {
+  it('plans no moves for identical rings, and relieves no server if copies are only added', () => {
     const one = ringOf(numbered(1), [0, 0]);
     expect(planMovement(one, one, 3).moves).toEqual([]);
     const moves = planMovement(one, ringOf(numbered(2), [0, 1]), 3).moves;
     expect(moves.map((move) => move.relieved)).toEqual([undefined, undefined]);
   });
 
-  it('refuses rings that are cut differently', () => {
+  it('rejects rings with different partition counts', () => {
     const rings = [ringOf(numbered(1), [0]), ringOf(numbered(1), [0, 0])] as const;
     expect(() => planMovement(...rings, 1)).toThrow(expect.objectContaining({ code: 'RINGS_DIFFER' }) as Error);
   });

@@ -16,13 +16,13 @@ export interface CopyMove {
   readonly target: Server;
   /** All servers that hold a copy now, best first. */
   readonly sources: readonly Server[];
-  /** The source whose copy this replaces, if possible of the same rack or else data centre; undefined when a copy is added. */
+  /** The source that may drop its copy after this move, preferably in the target's rack or data centre. Undefined for an added copy. */
   readonly relieved: Server | undefined;
 }
 
 export interface MovementPlan {
   readonly moves: readonly CopyMove[];
-  /** The moves as a fraction of one copy of all data. */
+  /** The amount of moved data, where 1 is one full copy of all data. */
   readonly share: number;
   /** The copies that each server of either ring receives and may drop, by server id. */
   readonly perServer: ReadonlyMap<string, { readonly incoming: number; readonly outgoing: number }>;

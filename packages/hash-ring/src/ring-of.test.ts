@@ -30,22 +30,22 @@ describe.each([
     hashedRing({ servers: numbered(3, (i) => ({ weight: 2 ** (30 + i) })), vnodesPerServer: 50 }),
   ],
 ])('%s', (_name, ring) => {
-  it('names the first server of the preference list as the server of a key', () => {
+  it('serverOf() returns the first server of the preference list of a key', () => {
     expect(keys.map((key) => ring.serverOf(key))).toEqual(keys.map((key) => ring.preferenceList(tokenOf(key), 1)[0]));
   });
 
-  it('comes back from its JSON', () => {
+  it('ringOf() restores the ring from its JSON', () => {
     expect(placement(ringOf(throughJson<StoredRing>(ring)))).toEqual(placement(ring));
   });
 
-  it('comes back from its owner table: as it is, as an array, and as JSON', () => {
+  it('ringOf() restores the ring from its owner table, given as a typed array, an array or parsed JSON', () => {
     for (const owners of [ring.owners(), [...ring.owners()], throughJson<number[]>(ring.owners())]) {
       expect(placement(ringOf(ring.servers, owners))).toEqual(placement(ring));
     }
   });
 });
 
-it('a hashed ring in which two virtual nodes have one token comes back from its owner table', {
+it('ringOf() restores a hashed ring from its owner table even if two virtual nodes have the same token', {
   tags: 'thorough',
 }, () => {
   const ring = hashedRing({ servers, vnodesPerWeight: 40_000 });
@@ -53,20 +53,20 @@ it('a hashed ring in which two virtual nodes have one token comes back from its 
   expect(JSON.stringify(ringOf(ring.servers, ring.owners())) === JSON.stringify(ring)).toBe(true);
 });
 
-it('a table that differs from that of a hashed ring only in its last owners gives equal partitions', () => {
+it('ringOf() makes equal partitions from a table that differs from that of a hashed ring only in its last owners', () => {
   const owners = hashedRing({ servers, vnodesPerWeight: 64 }).owners();
   const other = owners.findLastIndex((owner) => owner !== owners.at(-1));
   owners.subarray(other).reverse();
   expect(ringOf(servers, owners).equal).toBe(true);
 });
 
-it('a table that is short enough to match a hashed ring by chance gives equal partitions', () => {
+it('ringOf() makes equal partitions from a table that is short enough to match a hashed ring by chance', () => {
   const tiny = hashedRing({ servers, vnodesPerWeight: 2 });
   expect(ringOf(tiny.servers, tiny.owners()).equal).toBe(true);
   expect(placement(ringOf(throughJson<StoredRing>(tiny)))).toEqual(placement(tiny));
 });
 
-it('a ring with a custom hash places keys with it, and comes back only with it', () => {
+it('a ring with a custom hash places keys with that hash, and ringOf() needs the same hash to restore the ring', () => {
   const ring = hashedRing({ servers, hash: reversedHash });
   const holders = keys.map((key) => ring.preferenceList(tokenOf(key, reversedHash), 1)[0]);
   expect(keys.map((key) => ring.serverOf(key))).toEqual(holders);
@@ -75,7 +75,7 @@ it('a ring with a custom hash places keys with it, and comes back only with it',
   expect(() => ringOf(throughJson<StoredRing>(ring), murmur3)).toThrow('another hash');
 });
 
-it('the text of a stored ring is refused with the advice to parse it', () => {
+it('ringOf() rejects unparsed JSON text, and suggests JSON.parse', () => {
   expect(() => ringOf(JSON.stringify(hashedRing({ servers })) as never)).toThrow('JSON.parse');
 });
 
@@ -88,6 +88,6 @@ it.each([
   ['a token beyond the ring', { tokens: [1, 2, 3, 2 ** 32 + 4] }, 'INVALID_PARTITIONS'],
   ['half of its owners', { kind: 'equal', owners: [0, 1] }, 'INVALID_OWNERS'],
   ['a missing server', { servers: servers.slice(1) }, 'INVALID_OWNERS'],
-])('a stored ring with %s is refused', (_what, damage, code) => {
+])('ringOf() rejects a stored ring with %s', (_what, damage, code) => {
   expect(() => ringOf({ ...stored, ...damage } as StoredRing)).toThrow(expect.objectContaining({ code }) as Error);
 });

@@ -6,11 +6,11 @@ import { rangeWidth, tokenCount } from './ring/token.ts';
 
 export interface Share {
   readonly server: Server;
-  /** Partitions that it owns: its virtual nodes. */
+  /** The number of partitions (virtual nodes) that the server owns. */
   readonly primaries: number;
-  /** Partitions of which it holds a copy. */
+  /** The number of partitions of which the server holds a copy. */
   readonly copies: number;
-  /** The same as fractions of the token space; copy shares add up to the copies of a partition. */
+  /** `primaries` and `copies` as fractions of the token space. All copy shares add up to the number of copies per partition. */
   readonly primaryShare: number;
   readonly copyShare: number;
 }

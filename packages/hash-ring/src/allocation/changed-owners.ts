@@ -16,7 +16,7 @@ const movementWeights = [1, 0.5, 0.25, 0.1, 0.02];
 const joinSearches = 4;
 /** The fraction of a join's moved copies that may go to existing servers. */
 const maxToOthers = 0.05;
-/** A larger fraction is not bad luck: the weights are very unequal, and further searches find the same. */
+/** Above this fraction the cause is very unequal weights, not chance, so repeating the search would not help. */
 const toOthersByChance = 0.2;
 
 /**

@@ -7,7 +7,7 @@ import type { Goals } from './goals.ts';
 import { Placement } from './placement.ts';
 import type { RandomSequence } from './random-sequence.ts';
 
-/** Runs of two: the first virtual node of each is slack, see `wantedSlack`. */
+/** A server gets adjacent partitions in pairs, so that the first of each pair is slack (see `wantedSlack`). */
 const runLength = 2;
 
 export function strewn(quota: Int32Array, random: RandomSequence): Int32Array {
@@ -23,7 +23,7 @@ export function strewn(quota: Int32Array, random: RandomSequence): Int32Array {
   return Int32Array.from(runs.flatMap(({ server, length }) => Array<number>(length).fill(server)));
 }
 
-/** Balanced enough for a first ring, in tolerances. The rest is room for joins and leaves. */
+/** Balancing stops when every server is within this fraction of its tolerance. The rest is headroom for joins and leaves. */
 const closeEnough = 0.35;
 
 /** Swaps partitions, near ones and far ones, until the copies are balanced. Swapping leaves the quotas met. */

@@ -1,4 +1,4 @@
-/** The goals of the search, as costs that add up. The weights were found by measuring; only their order matters. */
+/** The goals of the search, as costs that add up. The weights come from measurements; only their order matters. */
 import type { PrimaryQuotas } from './primary-quotas.ts';
 
 export interface Goals {

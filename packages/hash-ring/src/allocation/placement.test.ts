@@ -9,7 +9,7 @@ import { Placement } from './placement.ts';
 const sorted = (numbers: Iterable<number>): number[] => [...numbers].sort((a, b) => a - b);
 const counts: fc.Arbitrary<Copies> = fc.oneof(fc.integer({ min: 1, max: 5 }), fc.constant({ dc0: 2, dc1: 1 }));
 
-it('the holders follow every change and every trial taken back, as walks over the ring would find them', () => {
+it('Placement.try() keeps the holders equal to those of holdersOf(), whether a trial is kept or undone', () => {
   fc.assert(
     fc.property(
       arbitraryServers({ maxServers: 8, maxDataCentres: 2 }),

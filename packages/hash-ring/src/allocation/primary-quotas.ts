@@ -4,7 +4,7 @@
 import type { Server } from '../ring/server.ts';
 
 export interface PrimaryQuotas {
-  /** A choice that adds up to the number of partitions, and stays as close as possible to the previous counts. */
+  /** The target count of each server. The counts add up to the number of partitions, and stay close to the previous counts. */
   readonly quota: Int32Array;
   /**
    * The bounds within which the search may trade. Both are 0 or both are above 0, so that no server appears or
@@ -14,7 +14,7 @@ export interface PrimaryQuotas {
   readonly max: Int32Array;
 }
 
-/** Shares that are whole but for rounding count as whole. */
+/** A share within this floating-point error of an integer counts as that integer. */
 const rounding = 1e-9;
 
 export function sharesByWeight(servers: readonly Server[], partitions: number): Float64Array {

@@ -13,7 +13,7 @@ export class RecencyLists {
   /** Entries `partition * length` and following: the holders, most recent first. */
   readonly holders: Int32Array;
   readonly length: number;
-  /** The list that `compute` made. */
+  /** The result of the last call of `compute`. */
   readonly computed: Int32Array;
   readonly #rule: SpreadRule;
   /** True if no rack is guaranteed a copy. The evicted holder is then simply the least recent. */
@@ -30,7 +30,7 @@ export class RecencyLists {
     this.#fill();
   }
 
-  /** Makes the list of `partition` from that of the next one. */
+  /** Derives the holder list of `partition` from the list of the next partition, and writes it to `computed`. */
   compute(partition: number): void {
     const { length, holders, computed } = this;
     const server = this.owners[partition] ?? 0;

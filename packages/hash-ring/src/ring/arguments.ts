@@ -7,7 +7,7 @@ export function wrongType(rule: string, given: unknown, code: RingErrorCode = 'I
   return new RingError(code, `${rule}, got ${found}`);
 }
 
-/** Accepts the text of a number too. Bit operations would silently turn any other value into 0. */
+/** Also accepts a numeric string. Rejects other values, which bit operations would silently turn into 0. */
 export function checkedNumber(name: string, given: number): number {
   if (Number.isFinite(given)) return given;
   if (typeof given === 'string' && given !== '' && Number.isFinite(Number(given))) return Number(given);

@@ -1,4 +1,4 @@
-/** Walking the ring: from a partition clockwise over the owners of the partitions that follow. */
+/** Walks the ring clockwise from a partition, and visits the owner of each partition. */
 import type { SpreadRule } from './spread-rule.ts';
 
 /** Server indices by partition, or anything else indexed by partition. */
@@ -29,7 +29,7 @@ export function holdersOf(owners: Owners, start: number, rule: SpreadRule): numb
   return rounds.flat();
 }
 
-/** The same servers in walk order, each with the round in which its rack contributes it. */
+/** Yields the servers of `holdersOf` in walk order, each with the round in which its rack contributes it. */
 export function* holdersAsMet(
   owners: Owners,
   start: number,

@@ -7,7 +7,7 @@ import { RingError } from './errors.ts';
  */
 export type Copies = number | Readonly<Record<string, number>>;
 
-/** A zone is a set of servers in which copies are counted together; `undefined` is the one zone of plain N. */
+/** A zone is a set of servers whose copies are counted together. If `Copies` is a number, the only zone is `undefined`. */
 export interface ZoneCount {
   readonly dataCentre: string | undefined;
   readonly copies: number;
@@ -24,7 +24,7 @@ export function zoneCounts(copies: Copies): readonly ZoneCount[] {
   return zones;
 }
 
-/** Returns the same text for equal counts. */
+/** Returns a cache key that is the same for equal copy counts. */
 export function copiesKey(copies: Copies): string {
   return JSON.stringify(zoneCounts(copies).map((zone) => [zone.dataCentre ?? null, zone.copies]));
 }

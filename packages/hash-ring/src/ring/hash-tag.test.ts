@@ -15,7 +15,7 @@ describe('hash tags', () => {
     ['foo}bar{zap', 'foo}bar{zap'],
     ['no tag', 'no tag'],
     ['', ''],
-  ])('%j is placed by %j', (key, tag) => {
+  ])('the key %j is hashed as %j', (key, tag) => {
     expect(text(key)).toBe(tag);
     expect(tokenOf(key)).toBe(murmur3(new TextEncoder().encode(tag)));
   });
@@ -25,7 +25,7 @@ describe('hash tags', () => {
     expect(tokenOf(new TextEncoder().encode('ключ{é}'))).toBe(tokenOf('é'));
   });
 
-  it('takes another hash, and reads its result as a uint32', () => {
+  it('tokenOf() accepts a custom hash, and converts its result to a uint32', () => {
     expect(tokenOf('abc', (bytes) => -bytes.length)).toBe(2 ** 32 - 3);
   });
 });

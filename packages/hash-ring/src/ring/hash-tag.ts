@@ -7,14 +7,14 @@ import { checkBytes } from './arguments.ts';
 const open = 0x7b;
 const close = 0x7d;
 
-/** The bytes that place the key: a view of its tag, or the key itself. Nothing is copied. */
+/** Returns the bytes to hash: a view of the key's tag, or the whole key. Nothing is copied. */
 export function hashTag(key: Uint8Array): Uint8Array {
   checkBytes(key);
   const { start, end } = hashedPartOf(key);
   return start === 0 ? key : key.subarray(start, end);
 }
 
-/** The bounds of {@link hashTag} in the key. For a short key, `indexOf` and a view take longer than the hash. */
+/** Returns the bounds of {@link hashTag} in the key. Avoids `indexOf` and a view, which cost more than hashing a short key. */
 export function hashedPartOf(key: Uint8Array): { readonly start: number; readonly end: number } {
   const { length } = key;
   let at = 0;

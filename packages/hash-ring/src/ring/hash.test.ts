@@ -28,7 +28,7 @@ describe('murmur3', () => {
     );
   });
 
-  it('strews short keys evenly: no 1 of 256 partitions gets more than 1.4 times its share of 100,000', () => {
+  it('spreads 100,000 short keys evenly: each of 256 partitions gets 0.6 to 1.4 times its share', () => {
     const counts = new Uint32Array(256);
     for (let i = 0; i < 100_000; i++) {
       const partition = murmur3(utf8.encode(`user:${i}`)) >>> 24;

@@ -34,7 +34,7 @@ export function mixBlocks(before: number, bytes: Uint8Array, start: number, end:
   return hash;
 }
 
-/** Ends a hash with the up to three bytes after the `whole` blocks. @param length of all that was hashed */
+/** Finishes a hash with the 0 to 3 bytes from `whole` to `end`. @param length the total number of bytes hashed */
 export function finishHash(mixed: number, bytes: Uint8Array, whole: number, end: number, length: number): number {
   let hash = mixed;
   let rest = 0;

@@ -6,7 +6,7 @@ import { ringOf } from '../ring-of.ts';
 import type { Ring } from './ring.ts';
 import type { Server } from './server.ts';
 
-/** Any owner table at all, not only what an allocator would make. */
+/** Generates rings with random owner tables, including tables that no allocator would produce. */
 const anyRing = (maxDataCentres = 0): fc.Arbitrary<Ring> =>
   arbitraryServers({ maxServers: 9, maxDataCentres }).chain((servers) =>
     fc.array(fc.nat(servers.length - 1), { minLength: 32, maxLength: 32 }).map((owners) => ringOf(servers, owners)),
@@ -26,7 +26,7 @@ function tally(names: readonly string[]): Map<string, number> {
 }
 
 describe('a preference list', () => {
-  it('names N distinct servers, or all there are, the owner first (Dynamo §4.3)', () => {
+  it('has N distinct servers, or all servers if there are fewer, and starts with the owner (Dynamo §4.3)', () => {
     fc.assert(
       fc.property(anyRing(), fc.integer({ min: 1, max: 6 }), (ring, copies) => {
         for (let p = 0; p < ring.partitions; p++) {
@@ -38,7 +38,9 @@ describe('a preference list', () => {
     );
   });
 
-  it('uses racks evenly: none holds two more than another that has a server left', { tags: 'thorough' }, () => {
+  it('uses racks evenly: no rack holds two copies more than a rack that has an unused server', {
+    tags: 'thorough',
+  }, () => {
     fc.assert(
       fc.property(anyRing(), fc.integer({ min: 1, max: 6 }), (ring, copies) => {
         const sizes = tally(owning(ring).map(rackOf));
@@ -55,7 +57,7 @@ describe('a preference list', () => {
     );
   });
 
-  it('without racks is the walk itself, and the fallbacks are the rest of the walk', () => {
+  it('follows the clockwise order of owners if there are no racks, and fallbacks() continues that order', () => {
     fc.assert(
       fc.property(anyRing(), fc.integer({ min: 1, max: 6 }), (ring, copies) => {
         const bare = ringOf(
@@ -86,7 +88,7 @@ describe('a preference list', () => {
     );
   });
 
-  it('skips a rack that is used while another remains, then takes the nearest of those skipped', () => {
+  it('skips servers of a used rack while an unused rack remains, then takes the nearest skipped server', () => {
     const racks = ['x', 'x', 'y', 'x'];
     const ring = ringOf(
       numbered(4, (i) => ({ rack: racks[i]! })),
@@ -97,7 +99,7 @@ describe('a preference list', () => {
     expect(ids(ring.preferenceLists(2).fallbacks(0))).toEqual(['s01', 's03']);
   });
 
-  it('takes the same rack name in two data centres for two racks', () => {
+  it('treats the same rack name in two data centres as two racks', () => {
     const ring = ringOf(
       numbered(3, (i) => ({ rack: 'x', dataCentre: `dc${i % 2}` })),
       [0, 2, 1, 1],
@@ -105,20 +107,23 @@ describe('a preference list', () => {
     expect(ids(ring.preferenceLists(2).of(0))).toEqual(['s00', 's01']);
   });
 
-  it('cannot be changed by its reader', () => {
+  it('is frozen, and so are its servers', () => {
     const list = ringOf(numbered(3), [0, 1, 2, 0]).preferenceLists(2).of(0) as Server[];
     expect(() => list.reverse()).toThrow(TypeError);
     expect(() => Object.assign(list[0]!, { weight: 9 })).toThrow(TypeError);
   });
 });
 
-it.each([1, 64])('the lists of a ring on which all servers hold everything take few steps, with runs of %d', (run) => {
-  const servers = ['a', 'b', 'c'].map((id) => ({ id, weight: 1 }));
-  const table = Array.from({ length: 4096 }, (_, partition) => Math.floor(partition / run) % 3);
-  let steps = 0;
-  const counted = new Proxy(table, { get: (owners, name) => ((steps += 1), Reflect.get(owners, name) as unknown) });
-  const lists = new PreferenceLists(servers, counted, ringOf(servers, table).spreadRule(3));
-  expect(lists.of(run).map(({ id }) => id)).toEqual(['b', 'c', 'a']);
-  expect([...lists.fallbacks(0)]).toEqual([]);
-  expect(steps).toBeLessThan(20 * table.length);
-});
+it.each([1, 64])(
+  'PreferenceLists needs few table reads if every server holds every partition, with runs of %d partitions per owner',
+  (run) => {
+    const servers = ['a', 'b', 'c'].map((id) => ({ id, weight: 1 }));
+    const table = Array.from({ length: 4096 }, (_, partition) => Math.floor(partition / run) % 3);
+    let steps = 0;
+    const counted = new Proxy(table, { get: (owners, name) => ((steps += 1), Reflect.get(owners, name) as unknown) });
+    const lists = new PreferenceLists(servers, counted, ringOf(servers, table).spreadRule(3));
+    expect(lists.of(run).map(({ id }) => id)).toEqual(['b', 'c', 'a']);
+    expect([...lists.fallbacks(0)]).toEqual([]);
+    expect(steps).toBeLessThan(20 * table.length);
+  },
+);

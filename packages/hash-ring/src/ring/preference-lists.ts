@@ -15,7 +15,7 @@ export class PreferenceLists {
     this.#owners = owners;
     let list: readonly Server[] = [];
     this.#lists = Array.from({ length: owners.length }, (_, partition) => {
-      // Neighbours with the same owner have the same walk. A split makes long runs of them.
+      // Adjacent partitions with the same owner have the same list. Splitting partitions creates long runs of them.
       if (partition > 0 && owners[partition] === owners[partition - 1]) return list;
       return (list = Object.freeze(holdersOf(owners, partition, rule).map((index) => serverAt(servers, index))));
     });

@@ -19,8 +19,8 @@ const rings: fc.Arbitrary<Ring> = fc.oneof(
 );
 const tokens = fc.oneof(fc.integer({ min: 0, max: tokenCount - 1 }), fc.constantFrom(0, 1, 2 ** 31, tokenCount - 1));
 
-describe('a ring', () => {
-  it('has ranges that follow one another and cover every token once', () => {
+describe('Ring', () => {
+  it('rangeOf() returns adjacent ranges that cover every token once', () => {
     fc.assert(
       fc.property(rings, (ring) => {
         let width = 0;
@@ -34,7 +34,7 @@ describe('a ring', () => {
     );
   });
 
-  it('finds for every token the partition whose range contains it', () => {
+  it('partitionOf() returns the partition whose range contains the token', () => {
     fc.assert(
       fc.property(rings, tokens, (ring, token) => {
         const partition = ring.partitionOf(token);
@@ -45,7 +45,7 @@ describe('a ring', () => {
     );
   });
 
-  it('comes back from its stored owner table, whatever the order of the servers', () => {
+  it('is restored by ringOf() from its owner table, whatever the order of the servers', () => {
     const servers = numbered(3);
     const ring = ringOf(servers, [2, 0, 1, 1]);
     expect(ringOf(ring.servers, ring.owners())).toEqual(ring);
@@ -54,7 +54,7 @@ describe('a ring', () => {
     expect(ring.ownerOf(0).id).toBe('s02');
   });
 
-  it('keeps the lists of each count of copies, and does not mix them up', () => {
+  it('preferenceLists() caches the lists separately for each copy count', () => {
     const ring = ringOf(numbered(4), [0, 1, 2, 3]);
     expect(ring.preferenceLists(2)).toBe(ring.preferenceLists(2));
     expect(ring.preferenceLists({ a: 1, b: 2 })).toBe(ring.preferenceLists({ b: 2, a: 1 }));
@@ -63,7 +63,7 @@ describe('a ring', () => {
   });
 });
 
-describe('what a ring refuses', () => {
+describe('a RingError is thrown for', () => {
   const servers = numbered(2);
   it.each([
     ['no servers', () => ringOf([], [0]), 'NO_SERVERS'],
@@ -74,13 +74,17 @@ describe('what a ring refuses', () => {
     ['3 partitions', () => ringOf(servers, [0, 1, 0]), 'INVALID_PARTITIONS'],
     ['no partitions', () => ringOf(servers, []), 'INVALID_PARTITIONS'],
     ['too many partitions', () => ringOf(servers, new Uint8Array(2 * maxPartitions)), 'INVALID_PARTITIONS'],
-    ['an owner that is none', () => ringOf(servers, [0, 2]), 'INVALID_OWNERS'],
-    ['half a copy', () => ringOf(servers, [0, 1]).preferenceLists(0.5), 'INVALID_COPIES'],
-    ['no data centre', () => ringOf(servers, [0, 1]).preferenceLists({}), 'INVALID_COPIES'],
+    ['an owner index out of range', () => ringOf(servers, [0, 2]), 'INVALID_OWNERS'],
+    ['a fractional copy count', () => ringOf(servers, [0, 1]).preferenceLists(0.5), 'INVALID_COPIES'],
+    ['copy counts that name no data centre', () => ringOf(servers, [0, 1]).preferenceLists({}), 'INVALID_COPIES'],
     ['a partition beyond the last', () => ringOf(servers, [0, 1]).preferenceLists(1).of(2), 'OUT_OF_RANGE'],
-    ['the range of one', () => ringOf(servers, [0, 1]).rangeOf(-1), 'OUT_OF_RANGE'],
+    ['rangeOf() with a negative partition', () => ringOf(servers, [0, 1]).rangeOf(-1), 'OUT_OF_RANGE'],
     ['no virtual nodes', () => hashedRing({ servers, vnodesPerWeight: 0 }), 'INVALID_PARTITIONS'],
-    ['weights in bytes', () => hashedRing({ servers: [{ id: 'a', weight: 2 ** 36 }] }), 'INVALID_PARTITIONS'],
+    [
+      'a weight so large that it needs too many virtual nodes',
+      () => hashedRing({ servers: [{ id: 'a', weight: 2 ** 36 }] }),
+      'INVALID_PARTITIONS',
+    ],
   ])('%s', (_what, make, code) => {
     expect(make).toThrow(expect.objectContaining({ name: 'RingError', code }) as Error);
   });

@@ -15,7 +15,7 @@ import { checkedToken, equalPartitionOf, type Token, tokenCount, tokenOf, type T
 /** Storage keys name a partition in 16 bits. */
 export const maxPartitions = 65_536;
 
-/** A ring as plain data: what `JSON.stringify` writes, and `ringOf` takes. */
+/** A ring as plain data. `JSON.stringify` writes this form, and `ringOf` accepts it. */
 export interface StoredRing {
   readonly kind: 'equal' | 'hashed';
   readonly servers: readonly Server[];
@@ -32,7 +32,7 @@ export interface StoredRing {
 export class Ring {
   /** Ordered by id, frozen. */
   readonly servers: readonly Server[];
-  /** How many token ranges there are, each one virtual node. */
+  /** The number of token ranges. Each range is one virtual node. */
   readonly partitions: number;
   readonly #owners: Uint16Array;
   /** The last token of each partition, ascending; undefined if all are equally wide. */
@@ -108,7 +108,7 @@ export class Ring {
     return this.preferenceLists(copies).of(this.partitionOf(token));
   }
 
-  /** The rule by which copies spread over the servers that own a virtual node here. */
+  /** Returns the rule for spreading copies over the servers that own at least one partition of this ring. */
   spreadRule(copies: Copies): SpreadRule {
     const present = new Set(this.#owners);
     return spreadRule(this.servers, copies, (index) => present.has(index));

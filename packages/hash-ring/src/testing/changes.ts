@@ -1,6 +1,4 @@
-/**
- * Sequences of joins and leaves, and what each did, measured by the definitions and not by the allocator's own books.
- */
+/** Runs sequences of joins and leaves, and measures balance and movement independently of the allocator's own counters. */
 import { allocate } from '../allocate.ts';
 import { idealCopies } from '../ideal-copies.ts';
 import { planMovement } from '../plan-movement.ts';
@@ -49,11 +47,11 @@ export function movementOf({ from, to, joined, copies }: Change): { moved: numbe
 
 export interface Step {
   readonly join: boolean;
-  /** Which server leaves, modulo how many there are. */
+  /** The index of the server that leaves, modulo the number of servers. */
   readonly which: number;
 }
 
-/** Joins take the servers not yet used in turn, leaves any that is there; the last server does not leave. */
+/** A join adds the next unused server, and a leave removes the server that the step names. The last server never leaves. */
 export function* changesOf(
   servers: readonly Server[],
   atFirst: number,

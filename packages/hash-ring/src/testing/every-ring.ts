@@ -1,7 +1,4 @@
-/**
- * Every ring there is of a few servers and partitions, one owner table after the other: what none of them does cannot
- * be done.
- */
+/** Enumerates all owner tables for a few servers and partitions, so that a test can prove that no allocator can meet a goal. */
 import { idealsOf } from '../ideal-copies.ts';
 import { holdersOf } from '../ring/clockwise-walk.ts';
 import type { Ring } from '../ring/ring.ts';
@@ -11,7 +8,7 @@ import { type SpreadRule, spreadRule } from '../ring/spread-rule.ts';
 export interface SmallRing {
   /** By partition: the index of the server, in the order of ids, that owns it. */
   readonly owners: readonly number[];
-  /** By partition: the servers that hold it, as bits by index. */
+  /** By partition: the servers that hold it, as a bit mask of their indices. */
   readonly holders: readonly number[];
 }
 
@@ -38,7 +35,7 @@ export function balancedRings(servers: readonly Server[], partitions: number, co
   return found;
 }
 
-/** The largest fraction of moves that go to new servers, over all of these rings. */
+/** Returns the largest fraction of moves that go to new servers, over all rings of `balancedRings`. */
 export function greatestPartToJoiners(from: Ring, servers: readonly Server[], copies: number): number {
   const ordered = orderedServers(servers);
   const before = new Map(ordered.map(({ id }, index) => [id, 1 << index]));

@@ -1,5 +1,5 @@
 /**
- * The least that must move, proven: a Lagrangian lower bound. Any owner table is a path through the lists of recency,
+ * A Lagrangian lower bound on the number of copies that must move. Any owner table is a path through the lists of recency,
  * one step per partition, and the cheapest path under prices for copies and partitions owned is found exactly.
  * Whatever the prices, no table that keeps within the limits moves fewer copies than that path costs, less the prices
  * of the limits.
@@ -9,12 +9,12 @@ import type { Ring } from '../ring/ring.ts';
 import type { Server } from '../ring/server.ts';
 
 export interface Prices {
-  /** By server in the order of ids: what a copy, and what a partition owned, costs beyond the copy moved. */
+  /** The Lagrange multipliers of each server, in the order of ids: the price of holding a copy, and of owning a partition. */
   readonly copies: readonly number[];
   readonly owned: readonly number[];
 }
 
-/** For servers without racks. Few of them: every order of `copies` servers is a state. */
+/** Supports only a few servers, without racks, because every ordered choice of `copies` servers is a state. */
 export function leastMoves(from: Ring, to: readonly Server[], copies: number, prices: Prices): number {
   const lists = permutations([...to.keys()], copies);
   const place = new Map(lists.map((list, i) => [list.join(), i]));
@@ -45,7 +45,8 @@ export function leastMoves(from: Ring, to: readonly Server[], copies: number, pr
 }
 
 /**
- * The most that the limits can give back: copies within max(5 %, 2) of the ideal, floor or ceiling of the share owned.
+ * Returns the highest total price within the limits: copies within max(5 %, 2) of the ideal, and the floor or ceiling of the
+ * share owned.
  */
 function limitPrices(partitions: number, to: readonly Server[], copies: number, prices: Prices): number {
   const ideals = idealCopies(to, partitions, copies);

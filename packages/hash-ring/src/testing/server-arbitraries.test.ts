@@ -1,11 +1,11 @@
-/** Arbitrary servers for property tests, shrinking to few, equal and without racks. */
+/** Generates servers for property tests. A failing case shrinks towards a few equal servers without racks. */
 import fc from 'fast-check';
 import type { Server } from '../ring/server.ts';
 
 export interface ServersShape {
   readonly minServers?: number;
   readonly maxServers?: number;
-  /** How many racks servers may lie in; 0 means that none has a rack. Drawn at random, so racks are uneven. */
+  /** The maximum number of racks; 0 means no racks. Servers are assigned at random, so racks differ in size. */
   readonly maxRacks?: number;
   readonly maxDataCentres?: number;
 }
@@ -38,7 +38,7 @@ export function arbitraryServers(shape: ServersShape = {}): fc.Arbitrary<Server[
     });
 }
 
-/** Servers by number, equal but for what is said. */
+/** Returns servers s00, s01 and so on, of weight 1. `more` overrides their fields. */
 export function numbered(count: number, more: (index: number) => Partial<Server> = () => ({})): Server[] {
   return Array.from({ length: count }, (_, i) => ({ id: `s${String(i).padStart(2, '0')}`, weight: 1, ...more(i) }));
 }
