@@ -163,10 +163,12 @@ async function fromLastRelease(servers: Servers): Promise<void> {
   const use = (script: string): string =>
     `chmod +x ${installed}/${script}; ln -sf ${installed}/${script} /usr/local/bin/kv`;
   const [useEarlier, usePresent] = [use(`${release}/kv.mjs`), use('dist/cli/kv.cjs')];
-  say(`release ${lastRelease.version} runs with its unit; the second server has a disk where that unit keeps the data`);
+  say(
+    `release ${lastRelease.version} runs with its unit; the second server has its disk where units before 0.8.0 put the data`,
+  );
   for (const server of servers) await server.type(`cp -r ${release} ${installed}; ${useEarlier}`);
   await first.type(`kv init ${addresses.join(' ')}`);
-  await second.type(mountDisk('/var/lib/private/kv'));
+  await second.type(`${mountDisk('/var/lib/private/kv')}\nln -s private/kv /var/lib/kv`);
   for (const [index, server] of servers.entries()) {
     await server.type(
       enableService(index).replace(/"\$\(npm root.*/, '/shared/released.service /etc/systemd/system/kv.service'),

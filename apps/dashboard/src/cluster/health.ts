@@ -64,7 +64,9 @@ function outlookOf(
   if (spare < (mayOverlap ? 1 : 0)) return 'Some keys may have lost the majority of their replicas.';
   const more = away.length > 0 ? 'more ' : '';
   if (spare === 0) return `Every key is available, but one ${more}failure could make some unavailable.`;
-  const domain = canLose.dataCentre?.availability ? 'data centre' : canLose.rack?.availability ? 'rack' : undefined;
+  // The nodes of a server with two replicas count as racks of their own.
+  const survivesRack = canLose.rack?.availability && canLose.server === undefined;
+  const domain = canLose.dataCentre?.availability ? 'data centre' : survivesRack ? 'rack' : undefined;
   const whole = domain === undefined || silent > 0 ? '' : `, or a whole ${domain},`;
   return `Every key stays available if ${spare === 1 ? `one ${more}node${whole} fails` : `${spare} ${more}nodes${whole} fail`}.`;
 }
