@@ -1,7 +1,10 @@
 /** The commands on hashes. A change rewrites the whole hash, and keeps its deadline. */
 import { randomInt } from 'node:crypto';
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import type { Draft } from '../execution/draft.ts';
+import type { Plan } from '../execution/plan.ts';
 import { argumentOverhead } from '../protocol/parser.ts';
-import { encodeReply, Fixed, maxReplyBytes, ok, type Reply, ReplyError } from '../protocol/reply.ts';
+import { asReply, encodeReply, Fixed, maxReplyBytes, ok, type Reply, ReplyError } from '../protocol/reply.ts';
 import { Hash } from '../values/hash.ts';
 import { addIntegers, parseInteger, readInteger } from '../values/integer.ts';
 import { addFloats, kindOfFloat } from '../values/long-double.ts';
@@ -76,15 +79,28 @@ function randomFields([count, ...options]: Arguments): (hash: Hash) => Reply {
   };
 }
 
-/** The first page has all fields, as in Redis for a small hash. */
-function scanFields([cursor = '', ...words]: Arguments): (hash: Hash) => Reply {
+/** The first page has all fields, as in Redis for a small hash. Only a script, which has its own thread, matches them without a pause. */
+function planScan([key = '', cursor = '', ...words]: Arguments): Plan {
   checkCursor(cursor);
-  return (hash) => {
-    if (hash.size === 0) return ['0', []];
-    const { glob, hasValues } = readScanOptions(words, 'hscan');
-    const pairs = hash.pairs().filter(([field]) => glob.matches(field));
-    return ['0', hasValues ? pairs.flat() : pairs.map(([field]) => field)];
+  const read = (draft: Draft) => {
+    const pairs = new Hash(draft.get(key)).pairs();
+    // Redis checks the options only if the hash exists.
+    const { glob, hasValues } = readScanOptions(pairs.length === 0 ? [] : words, 'hscan');
+    const replyWith = (found: Pair[]): Reply => ['0', hasValues ? found.flat() : found.map(([field]) => field)];
+    return { pairs, glob, replyWith };
   };
+  const run = (draft: Draft): Reply => {
+    const { pairs, glob, replyWith } = read(draft);
+    return replyWith(pairs.filter(([field]) => glob.matches(field)));
+  };
+  const runInTurns = async (draft: Draft): Promise<Reply> => {
+    // A batch may have hundreds of scans whose replies are too small to end its slice.
+    await nextTurn();
+    const { pairs, glob, replyWith } = read(draft);
+    return replyWith(await glob.filter(pairs, ([field]) => field));
+  };
+  const runTogether: Plan['runTogether'] = async (_, draft) => [await runInTurns(draft).catch(asReply)];
+  return { keys: [key], effect: 'read', rights: ['get'], run, runTogether };
 }
 
 export const hashCommands: Commands = {
@@ -115,7 +131,7 @@ export const hashCommands: Commands = {
         hash.get(field)?.length ?? 0,
   ),
   hrandfield: hashReader(-2, randomFields),
-  hscan: hashReader(-3, scanFields),
+  hscan: { arity: -3, writes: false, plan: planScan },
   hset: setFields('hset'),
   hmset: setFields('hmset'),
   hsetnx: hashUpdater(4, ([field = '', value = '']) => (hash, write) => {

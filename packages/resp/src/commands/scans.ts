@@ -37,8 +37,8 @@ async function* pagesOf(store: Store, glob: Glob, memory: CommandMemory, paging:
   do {
     const page = await store.scan(bytesOf(glob.prefix), from, limit, requestOptions(memory));
     const types = type === undefined ? undefined : await typesIn(page, store, memory);
-    const keys = page.keys.map(textOf).filter((key, index) => types?.[index] === type && glob.matches(key));
-    yield { keys, next: page.next };
+    const keys = page.keys.map(textOf).filter((_, index) => types?.[index] === type);
+    yield { keys: await glob.filter(keys, String), next: page.next };
     from = page.next;
   } while (from !== undefined);
 }

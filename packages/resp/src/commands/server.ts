@@ -1,6 +1,6 @@
 /** What the server says about itself: what clients and Redis's tools read, and no invented statistics. */
 import { randomBytes } from 'node:crypto';
-import { asReply, type Reply, verbatim } from '../protocol/reply.ts';
+import { asReply, type Reply, ReplyError, verbatim } from '../protocol/reply.ts';
 import type { Host } from '../store/host.ts';
 import type { Store } from '../store/store.ts';
 import { Glob } from '../values/glob.ts';
@@ -77,9 +77,15 @@ function mayCount({ guard }: Host, store: Store): boolean {
   }
 }
 
+/** The patterns are matched without a pause for other clients. Redis has about 200 settings. */
+const maxPatterns = 256;
+
 function config([word = '', ...patterns]: Arguments, { host }: Client): Reply {
   if (word.toLowerCase() !== 'get') throw unsupportedSubcommand('CONFIG', word);
   if (patterns.length === 0) throw wrongArity('config|get');
+  if (patterns.length > maxPatterns) {
+    throw new ReplyError(`CONFIG GET must have at most ${maxPatterns} patterns, got ${patterns.length}`);
+  }
   const settings = Object.entries({
     save: '',
     appendonly: 'yes',
