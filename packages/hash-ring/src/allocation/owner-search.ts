@@ -35,9 +35,10 @@ export class OwnerSearch {
   readonly #before: Before;
   readonly #random: RandomSequence;
   readonly #mix: typeof joinMix;
-  /** Partitions whose owner has changed, and partitions with a copy that moved needlessly. */
-  #changed: number[] = [];
-  #unwanted: number[] = [];
+  /** Partitions whose owner has changed, and partitions with a copy that moved needlessly: ascending, as of the last survey. */
+  readonly #changed: number[] = [];
+  readonly #unwanted: number[] = [];
+  #hasExtraMoves = false;
 
   constructor(placement: Placement, goals: Goals, before: Before, random: RandomSequence) {
     this.#placement = placement;
@@ -53,10 +54,13 @@ export class OwnerSearch {
     const max = trials * Math.min(4, Math.max(1, placement.partitions / 256));
     const threshold = this.#isFirst() ? firstThreshold : laterThreshold;
     let draws = 0;
+    const unsurveyed = new Set<number>();
+    this.#survey(placement.lists.owners.keys());
     for (let trial = 0; trial < max; ) {
       if (draws++ % 128 === 0) {
         this.#goals.quotaWeight = 0.5 + (5 * trial) / max;
-        this.#survey();
+        this.#survey(unsurveyed);
+        unsurveyed.clear();
         if (this.#changed.length === 0 || this.#isDone(trial)) return;
         yield;
       }
@@ -64,23 +68,22 @@ export class OwnerSearch {
       const changes = this.#draw();
       if (changes === undefined) continue;
       const phase = trial++ / (0.85 * max);
-      placement.try(changes, phase < 1 ? threshold * (1 - phase) * this.#random.next() : 0);
+      const isKept = placement.try(changes, phase < 1 ? threshold * (1 - phase) * this.#random.next() : 0);
+      if (isKept) for (const partition of placement.lastAffected) unsurveyed.add(partition);
     }
   }
 
-  #survey(): void {
+  #survey(partitions: Iterable<number>): void {
     const placement = this.#placement;
-    this.#changed = [];
-    this.#unwanted = [];
-    for (let partition = 0; partition < placement.partitions; partition++) {
-      if (placement.owner(partition) !== this.#before.owners[partition]) this.#changed.push(partition);
-      if (placement.extraMoves <= 0) continue;
+    for (const partition of partitions) {
+      let isUnwanted = false;
       for (let place = 0; place < placement.lists.length; place++) {
-        if (!placement.isUnwanted(partition, placement.holder(partition, place))) continue;
-        this.#unwanted.push(partition);
-        break;
+        isUnwanted ||= placement.isUnwanted(partition, placement.holder(partition, place));
       }
+      setListed(this.#changed, partition, placement.owner(partition) !== this.#before.owners[partition]);
+      setListed(this.#unwanted, partition, isUnwanted);
     }
+    this.#hasExtraMoves = placement.extraMoves > 0;
   }
 
   #isDone(trial: number): boolean {
@@ -113,7 +116,8 @@ export class OwnerSearch {
 
   /** Picks a changed partition, or one near a copy that moved needlessly. */
   #pick(): number {
-    if (this.#unwanted.length === 0 || this.#random.below(10) >= 4) return this.#oneOf(this.#changed);
+    const hasUnwanted = this.#hasExtraMoves && this.#unwanted.length > 0;
+    if (!hasUnwanted || this.#random.below(10) >= 4) return this.#oneOf(this.#changed);
     return this.#near(this.#oneOf(this.#unwanted), 0, this.#placement.lists.length + 2);
   }
 
@@ -193,8 +197,11 @@ export class OwnerSearch {
   }
 
   #nextOwnedBy(server: number, from: number): number {
-    let partition = from;
-    while (this.#placement.owner(partition) !== server) partition = this.#near(partition, 1, 1);
+    const { owners } = this.#placement.lists;
+    const later = owners.indexOf(server, from);
+    const partition = later < 0 ? owners.indexOf(server) : later;
+    // Each partition on the way takes one random number. Without that, the same input would give another ring than in other releases.
+    this.#random.skip((partition - from + owners.length) % owners.length);
     return partition;
   }
 
@@ -208,4 +215,16 @@ export class OwnerSearch {
   #oneOf(numbers: readonly number[]): number {
     return numbers[this.#random.below(numbers.length)] ?? 0;
   }
+}
+
+/** Adds the number to an ascending list, or removes it. */
+function setListed(list: number[], number: number, isListed: boolean): void {
+  let [low, high] = [0, list.length];
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    if ((list[middle] ?? number) < number) low = middle + 1;
+    else high = middle;
+  }
+  if (isListed && list[low] !== number) list.splice(low, 0, number);
+  else if (!isListed && list[low] === number) list.splice(low, 1);
 }

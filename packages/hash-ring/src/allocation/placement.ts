@@ -55,6 +55,11 @@ export class Placement {
     return this.#extra;
   }
 
+  /** Includes every partition whose owner or holders the last trial changed. */
+  get lastAffected(): readonly number[] {
+    return this.#unsettled;
+  }
+
   /** The number of copies that have moved. Each call counts them again. */
   get moves(): number {
     let count = 0;
