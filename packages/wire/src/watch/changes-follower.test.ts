@@ -25,6 +25,18 @@ describe('ChangesFollower', () => {
     expect([follower.cursorText, follower.heldBytes]).toEqual(['7', 0]);
   });
 
+  it.each([
+    ['expired', undefined],
+    ['got a later deadline', 90_000],
+  ])('cursorText has the next deadline after the first value has %s', (_, deadline) => {
+    const follower = new ChangesFollower(options);
+    for (const each of [state(2, 60_000), state(1, 1100), state(3, 70_000)]) follower.deliver(each);
+    follower.end(reply, 0);
+    expect(follower.nextPoll(1250, 5000).expired).toEqual([Uint8Array.of(1)]);
+    follower.deliver(state(1, deadline));
+    expect(follower.cursorText).toBe('7.60250');
+  });
+
   it('resets once at the deadline of its cursor, also if the node stalls first', () => {
     const follower = new ChangesFollower({ ...options, cursor: '7.1250' });
     expect(follower.nextPoll(1000, 5000)).toMatchObject({ cursor: reply.cursor, waitMs: 250 });
