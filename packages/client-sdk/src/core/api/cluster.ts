@@ -413,6 +413,10 @@ export class Cluster implements ClusterView {
       this.#place(state, this.#target.nodes, this.#home?.centreIn(state)),
       this.#ports.fitQuorum,
     );
+    this.#peers.keepOnly([...this.#target.nodes, ...state.members.map(({ address }) => address)]);
+    for (const [keyspace, { isIdle }] of this.#watches) {
+      if (isIdle && !state.keyspaces.some(({ name }) => name === keyspace)) this.#watches.delete(keyspace);
+    }
   }
 }
 

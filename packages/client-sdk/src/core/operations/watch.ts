@@ -126,6 +126,10 @@ export class KeyWatches {
     });
   }
 
+  get isIdle(): boolean {
+    return this.#watches.size === 0;
+  }
+
   /** @throws KvError */
   async *states(key: Uint8Array, options: WatchOptions): AsyncGenerator<WatchedState, void, undefined> {
     const { signal } = options;

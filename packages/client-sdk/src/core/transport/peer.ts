@@ -96,6 +96,10 @@ export class Peer {
     return this.session?.isOpen === true;
   }
 
+  get hasLinks(): boolean {
+    return this.session !== undefined || this.#outdated.size > 0 || this.#check !== undefined;
+  }
+
   get condition(): PeerCondition {
     if (this.hasFailed) return 'failed';
     const now = this.#now();

@@ -46,6 +46,16 @@ export class Peers {
     return peer;
   }
 
+  /** Forgets all other addresses, unless they still have a link. Servers come and go for years. */
+  keepOnly(addresses: readonly string[]): void {
+    const kept = new Set(addresses);
+    for (const [address, peer] of this.#peers) {
+      if (kept.has(address) || peer.hasLinks) continue;
+      this.#peers.delete(address);
+      this.#failed.delete(peer);
+    }
+  }
+
   /** The oldest open session, if there is one. */
   anyOpen(): Session | undefined {
     return [...this.#connected].find(({ session }) => session?.isOpen === true && !session.isStuck)?.session;
