@@ -135,6 +135,18 @@ describe('a link to a peer', () => {
     expect(losses).toBe(0);
   });
 
+  it('is closed by forgetMembers() only if its member is gone', async () => {
+    await peer.listen();
+    send(1);
+    links.forgetMembers((member) => member !== peer.id);
+    await eventually(() => peer.operations.length === 1);
+    links.forgetMembers((member) => member === peer.id);
+    await eventually(() => peer.sockets.every(({ destroyed }) => destroyed));
+    send(2);
+    await eventually(() => peer.operations.length === 2);
+    expect(peer.dials).toBe(2);
+  });
+
   it('says that it is lost when nobody listens, never during a send, and tries again later', async () => {
     await peer.listen();
     await peer.stop();

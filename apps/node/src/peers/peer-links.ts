@@ -77,6 +77,13 @@ export class PeerLinks implements Transport {
     if (peer !== undefined) wake(peer, source);
   }
 
+  forgetMembers(isGone: (member: string) => boolean): void {
+    for (const [member, { link }] of this.#peers) if (isGone(member)) link.close();
+    for (const each of [this.#peers, this.#sources, this.#lostMembers]) {
+      for (const member of each.keys()) if (isGone(member)) each.delete(member);
+    }
+  }
+
   close(): void {
     this.#closed = true;
     for (const { link } of this.#peers.values()) link.close();

@@ -1,4 +1,5 @@
 import { ReplicaSpeed } from '@kv/quorum/internal';
+import { forgetIn, type IsGone } from './forget-members.ts';
 
 export type Speeds = Readonly<Record<'value' | 'version' | 'repair', ReplicaSpeed>>;
 
@@ -38,5 +39,9 @@ export class MemberSpeeds {
   /** The member may have restarted, so it must prove its speed again. */
   forget(member: string): void {
     this.#speeds.delete(member);
+  }
+
+  forgetMembers(isGone: IsGone): void {
+    forgetIn(isGone, this.#speeds);
   }
 }

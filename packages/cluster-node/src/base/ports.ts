@@ -50,6 +50,8 @@ export interface Transport {
   troubleWith?(member: string): LinkTrouble | undefined;
   /** Called while the link is in trouble, although gossip shows that the member runs. So a new connection may work. */
   heardOf?(member: string): void;
+  /** Called now and then. The transport should close and forget its links to the members that are gone. */
+  forgetMembers?(isGone: (member: string) => boolean): void;
 }
 
 /** `unreachable`: the link was lost and has not worked since, or its bytes are not acknowledged. `large-frames`: connections open, but stall at their first large frame. */

@@ -110,6 +110,7 @@ import { JournalHandover } from '../services/watch/journal-handover.ts';
 import type { Watches } from '../services/watch/service.ts';
 import { Availability } from './availability.ts';
 import type { WorkQueue } from './clients/work-queue.ts';
+import { Departures } from './departures.ts';
 import { MemberServer } from './member-server.ts';
 import type { NodeParts } from './open-parts.ts';
 import type { Strategies } from './strategies.ts';
@@ -299,6 +300,7 @@ export class Parts extends PartsBase implements Basics {
     this.activity,
     this.history,
     this.keyspaceHistory,
+    new Departures(this),
     // Last: it releases the writes that waited for an epoch, and these must find the hash tree of their range.
     { onTopology: () => this.follower.releaseHeld() },
   ];

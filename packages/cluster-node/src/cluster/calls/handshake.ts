@@ -14,6 +14,7 @@ import {
   thisRelease,
 } from '@kv/wire/internal';
 import { ClusterNodeError } from '../../base/errors.ts';
+import { forgetIn, type IsGone } from '../../base/forget-members.ts';
 import { mayRejoin } from '../topology/places.ts';
 import type { Topology } from '../topology/topology.ts';
 
@@ -140,6 +141,10 @@ export class Handshake {
   /** Call it only when {@link upgradedVersion} is durable. */
   markUpgraded(): void {
     this.#isUpgraded = true;
+  }
+
+  forgetMembers(isGone: IsGone): void {
+    forgetIn(isGone, this.#foundings, this.#releases);
   }
 
   /** A folder from an earlier founding of the cluster has a member's id, but the data and epochs of another cluster. */

@@ -5,6 +5,7 @@
 import type { ReplicaPlan } from '@kv/quorum';
 import { reachableServers } from '@kv/quorum/internal';
 import type { Uses } from '../../base/basics.ts';
+import { forgetIn, type IsGone } from '../../base/forget-members.ts';
 import type { StateOf } from '../../base/member-state.ts';
 import type { PeerRequests } from './peer-requests.ts';
 import type { Responsiveness } from './responsiveness.ts';
@@ -55,6 +56,10 @@ export class Reach {
     if (!this.lacksQuorum(plan) || reachableServers(plan) < plan.needed) return plan;
     const down = plan.replicas.filter((owner) => !this.#reaches(owner));
     return { ...plan, down, fallbacks: plan.fallbacks?.filter((each) => this.#reaches(each)) };
+  }
+
+  forgetMembers(isGone: IsGone): void {
+    forgetIn(isGone, this.#pingedAt);
   }
 
   #reaches(member: string): boolean {

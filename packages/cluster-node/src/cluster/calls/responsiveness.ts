@@ -3,6 +3,7 @@
  *
  * Only replies count, because a member that merely sends may not hear this one. Each reply names its sender's lag.
  */
+import { forgetIn, type IsGone } from '../../base/forget-members.ts';
 import { type LagMonitor, lagsPerIteration, type Load, loadAt, starvedLagMs } from '../../base/lag-monitor.ts';
 import type { CentreLinks } from './centre-links.ts';
 
@@ -158,6 +159,10 @@ export class Responsiveness {
     if (peer?.isAsked !== true) return peer?.delayMs ?? 0;
     const owedMs = this.#lag.listenedMs() - peer.silentSince;
     return Math.max(peer.delayMs, (owedMs - (this.#links?.roundTripMs(member) ?? 0)) / lagsPerIteration);
+  }
+
+  forgetMembers(isGone: IsGone): void {
+    forgetIn(isGone, this.#peers);
   }
 
   #lagWith(peer: string | undefined): number {

@@ -4,6 +4,7 @@
  * `nearestFirst` puts the owners in order. All times are monotonic milliseconds.
  */
 import type { Uses } from '../../base/basics.ts';
+import { forgetIn, type IsGone } from '../../base/forget-members.ts';
 import { loadAt } from '../../base/lag-monitor.ts';
 import type { MemberState } from '../../base/member-state.ts';
 import type { Handshake } from './handshake.ts';
@@ -159,5 +160,9 @@ export class OwnerRecords {
       this.#records.set(id, record);
     }
     return record;
+  }
+
+  forgetMembers(isGone: IsGone): void {
+    forgetIn(isGone, this.#records);
   }
 }

@@ -12,6 +12,7 @@ import type { BatchOperation, StorageEngine } from '@kv/lsm-storage/core';
 import { systemKey, type TopologyMember, type TopologyState } from '@kv/wire';
 import { decodeAddresses, encodeAddresses, type KnownAddress, type StoredAddress } from '@kv/wire/internal';
 import type { Uses } from '../../base/basics.ts';
+import { forgetIn, type IsGone } from '../../base/forget-members.ts';
 import type { PlacedTopology } from '../topology/topology.ts';
 
 const addressesKey = systemKey('addresses');
@@ -158,6 +159,10 @@ export class AddressBook {
   listed(member: string): string | undefined {
     const inTopology = this.#parts.topology().member(member)?.address;
     return inTopology && (this.given.configured.get(member) ?? inTopology);
+  }
+
+  forgetMembers(isGone: IsGone): void {
+    forgetIn(isGone, this.#moved);
   }
 
   #isGivenOnlyNewAddresses(remembered: readonly StoredAddress[]): boolean {

@@ -13,6 +13,7 @@ import type { BatchOperation, StorageEngine } from '@kv/lsm-storage/core';
 import { type Incarnation, type IncarnationReport, systemKey } from '@kv/wire';
 import { decodeIncarnationsRecord, encodeIncarnationsRecord, type IncarnationsRecord } from '@kv/wire/internal';
 import type { Uses } from '../../base/basics.ts';
+import { forgetIn, type IsGone } from '../../base/forget-members.ts';
 import type { Handshake } from '../calls/handshake.ts';
 import type { PeerRequests } from '../calls/peer-requests.ts';
 import type { PlacedTopology } from '../topology/topology.ts';
@@ -142,6 +143,10 @@ export class Incarnations {
   /** See `Service.ownRecords`. */
   ownRecords(): BatchOperation[] {
     return [{ type: 'put', key: incarnationsKey, value: this.#encoded() }, this.#unheard.ownRecord()];
+  }
+
+  forgetMembers(isGone: IsGone): void {
+    forgetIn(isGone, this.#checkers, this.#confirmers);
   }
 
   /** A hello starts the exchange of numbers. A program's own transport may deliver frames without one. */

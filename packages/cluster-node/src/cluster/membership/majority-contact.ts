@@ -5,6 +5,7 @@
 import type { Gossiper, GossipMessage } from '@kv/gossip';
 import { majority } from '@kv/quorum';
 import type { Uses } from '../../base/basics.ts';
+import { forgetIn, type IsGone } from '../../base/forget-members.ts';
 import type { PlacedTopology } from '../topology/topology.ts';
 
 /** A little less than the shortest silence after which the failure detector declares a member down. */
@@ -69,6 +70,10 @@ export class MajorityContact {
     const newestFirst = voters.map(heardAt).sort((a, b) => (a > b ? -1 : 1));
     this.#wasInterrupted = Number.isFinite(this.#contactAt) && this.#isOverdue();
     this.#contactAt = Math.max(this.#contactAt, newestFirst[majority(voters.length) - 1] ?? now);
+  }
+
+  forgetMembers(isGone: IsGone): void {
+    forgetIn(isGone, this.#accusedAt);
   }
 
   #isOverdue(): boolean {

@@ -11,6 +11,7 @@ import { type GossipEffect, Gossiper, type GossipMessage, type MemberView } from
 import type { GossipState, IncarnationReport } from '@kv/wire';
 import type { Uses } from '../../base/basics.ts';
 import { ClusterNodeError } from '../../base/errors.ts';
+import { forgetIn, type IsGone } from '../../base/forget-members.ts';
 import type { MemberState } from '../../base/member-state.ts';
 import type { CentreLinks } from '../calls/centre-links.ts';
 import type { PeerRequests } from '../calls/peer-requests.ts';
@@ -58,6 +59,8 @@ const maxRoundTripMs = 5000;
  */
 const unheardForMs = 10_000;
 const greetNeighboursEveryMs = 1000;
+/** Gossip counts from 0 for a member that it has not heard yet, and a member may have started any number of times. */
+const maxGenerationJump = Number.MAX_SAFE_INTEGER;
 
 export class Membership {
   /** Rises whenever {@link stateOf} may return another state for a member. */
@@ -93,7 +96,7 @@ export class Membership {
     );
     this.#gossiper = new Gossiper(
       { random, admits: (id) => topology().member(id) !== undefined, readsSummaries: (id) => this.#readsSummaries(id) },
-      { clusterId, id: self, generation: identity.generation, address, status: 'normal', seeds },
+      { clusterId, id: self, generation: identity.generation, address, status: 'normal', seeds, maxGenerationJump },
     );
     this.#hearsay = new Hearsay(parts, this.#gossiper);
     this.contact = new MajorityContact(parts, this.#gossiper);
@@ -136,6 +139,14 @@ export class Membership {
     this.contact.tick();
     this.localContact.tick();
     this.#keepLocalContact();
+  }
+
+  forgetMembers(isGone: IsGone): void {
+    forgetIn(isGone, this.#answering, this.#silent);
+    for (const each of [this.#check, this.contact, this.localContact]) each.forgetMembers(isGone);
+    // A member gets replies for as long as the topology lists it as a former one.
+    const former = new Set(this.#parts.topology().state.elastic?.former);
+    forgetIn((member) => !former.has(member), this.#former);
   }
 
   /**

@@ -52,6 +52,18 @@ async function servesWithin(member: TestMember, ms: number): Promise<boolean> {
   return served;
 }
 
+it.each([1_000_000, 2 ** 52])('a member starts after %i starts, and the others accept it', async (starts) => {
+  await cluster.stop(c);
+  const identity = new TextDecoder().decode(c.disk.contents('identity.json'));
+  c.disk.place('identity.json', bytesOf(identity.replace('"generation":1', `"generation":${starts}`)));
+  await cluster.restart(c);
+  const newcomer = await cluster.addMember();
+  const hasHeard = ({ node }: TestMember): boolean =>
+    node?.members.some(({ generation, state }) => generation === starts + 1 && state === 'alive') === true;
+  await cluster.elapseUntil(() => c.node?.ready === true && [a, b, newcomer].every(hasHeard));
+  expect(await cluster.put(c, 'key', 'value')).toMatchObject({ outcome: 'applied' });
+});
+
 describe('a member whose folder is older than what it acknowledged', () => {
   beforeEach(async () => {
     await cluster.put(a, 'key', 'old', { w: 3 });

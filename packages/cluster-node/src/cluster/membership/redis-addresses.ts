@@ -1,5 +1,6 @@
 /** Members tell each other where they serve Redis clients, so that each can name the others to clients of Sentinel. */
 import type { RedisAddress } from '@kv/wire/internal';
+import { forgetIn, type IsGone } from '../../base/forget-members.ts';
 import type { Handshake } from '../calls/handshake.ts';
 import type { PeerRequests } from '../calls/peer-requests.ts';
 
@@ -32,5 +33,9 @@ export class RedisAddresses {
     const { handshake, peers } = this.#parts;
     if (this.#own === undefined || !handshake.hasGreeted(member)) return;
     peers.send(member, { type: 'redis-address', generation: handshake.identity.generation, address: this.#own });
+  }
+
+  forgetMembers(isGone: IsGone): void {
+    forgetIn(isGone, this.#received);
   }
 }

@@ -16,6 +16,7 @@
  */
 import type { MemberView } from '@kv/gossip';
 import type { Uses } from '../../base/basics.ts';
+import { forgetIn, type IsGone } from '../../base/forget-members.ts';
 import { otherRingMembers } from '../topology/places.ts';
 import type { PlacedTopology } from '../topology/topology.ts';
 import type { Incarnations } from './incarnations.ts';
@@ -113,6 +114,10 @@ export class StartCheck {
       this.#step = 'unconfirmed';
       log.warn('start-not-confirmed', { generation: identity.generation, confirmations: confirmed.length });
     }
+  }
+
+  forgetMembers(isGone: IsGone): void {
+    forgetIn(isGone, this.#checkers, this.#unreachable);
   }
 
   get #waitedMs(): number {

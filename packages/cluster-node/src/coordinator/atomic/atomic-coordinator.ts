@@ -8,6 +8,7 @@ import { needsStrongKeyspace } from '@kv/wire/internal';
 import type { Uses } from '../../base/basics.ts';
 import { changeCounters, countAnswer } from '../../base/count-requests.ts';
 import { RequestError } from '../../base/errors.ts';
+import type { IsGone } from '../../base/forget-members.ts';
 import { maxTimeoutMs } from '../../base/options.ts';
 import type { RecordKey } from '../../base/range.ts';
 import { refusal } from '../../base/refusals.ts';
@@ -176,6 +177,10 @@ export class AtomicCoordinator implements Intents, Settler {
     if (state === 'silent') this.#shared.waiters.dismiss(memberOfActor(intent.attempt.actor));
     // A dead coordinator is often the first owner of a key too, so then nothing is forwarded.
     await ignoringRefusal(settle(this.#registers({ keyspaceId, isHere: state === 'silent' }), key, intent));
+  }
+
+  forgetMembers(isGone: IsGone): void {
+    this.#shared.waiters.forgetMembers(isGone);
   }
 
   async #change(

@@ -11,6 +11,7 @@
 import { compareVersions, sameVersion, type Version } from '@kv/quorum';
 import type { Intent } from '@kv/wire';
 import type { Uses } from '../../base/basics.ts';
+import { forgetIn, type IsGone } from '../../base/forget-members.ts';
 import type { Timer } from '../../base/ports.ts';
 import { nameOfKey, type RecordKey } from '../../base/range.ts';
 import type { PeerRequests } from '../../cluster/calls/peer-requests.ts';
@@ -113,6 +114,10 @@ export class IntentWaiters {
       for (const waiter of line.waiters.filter(({ forwardedBy }) => forwardedBy === member))
         this.#leave(line, waiter, 'deadline');
     }
+  }
+
+  forgetMembers(isGone: IsGone): void {
+    forgetIn(isGone, this.#reassuredAt);
   }
 
   #leave(line: Line, waiter: Waiter, failure: 'deadline' | 'busy'): void {

@@ -13,6 +13,7 @@ import {
 } from '@kv/quorum';
 import { primary, RequestLedger } from '@kv/quorum/internal';
 import { type Accept, encodeRegisterValue, type Prepare, type RegisterValue, versionOfMeta } from '@kv/wire';
+import type { IsGone } from '../../base/forget-members.ts';
 import { nameOfKey } from '../../base/range.ts';
 import { RoundTimer } from '../../cluster/clocks/round-timer.ts';
 import { type AskVoter, driveRegister } from '../../cluster/consensus/register-driver.ts';
@@ -112,6 +113,10 @@ export class ProposalQueue {
     return plan.canFailOver === true
       ? !reach.lacksQuorum(plan)
       : membership.reachable(plan.replicas).length >= plan.needed;
+  }
+
+  forgetMembers(isGone: IsGone): void {
+    this.#spareVoters.forgetMembers(isGone);
   }
 
   /** Like {@link roundMs}, but at least the round trip to the nearest majority of this key's owners. */

@@ -5,6 +5,7 @@
  */
 import { type AcceptorReply, LatencyTracker, majority } from '@kv/quorum';
 import type { RegisterValue, Sleeper } from '@kv/wire';
+import { forgetIn, type IsGone } from '../../base/forget-members.ts';
 import type { AskVoter } from '../../cluster/consensus/register-driver.ts';
 import { nearestFirst, type RequestPlan } from '../request/request-plan.ts';
 import type { StrongDependencies } from './dependencies.ts';
@@ -23,6 +24,8 @@ export class SpareVoters {
   readonly #rounds: { readonly roundMs: number };
   /** It has the latencies of accepts, which wait for a disk. Those of reads do not. */
   readonly #ranking: Parameters<typeof nearestFirst>[1] & { readonly latencies: LatencyTracker };
+  /** The voters that have a latency. */
+  readonly #measured = new Set<string>();
   #cautionLeft = 0;
 
   constructor(parts: Parts, rounds: { readonly roundMs: number }) {
@@ -34,6 +37,7 @@ export class SpareVoters {
 
   /** Records how long a voter took to accept, or has been waited for. */
   record(voter: string, tookMs: number, now: number): void {
+    this.#measured.add(voter);
     this.#ranking.latencies.record(voter, tookMs, now);
   }
 
@@ -99,6 +103,11 @@ export class SpareVoters {
         failed();
       });
     };
+  }
+
+  forgetMembers(isGone: IsGone): void {
+    for (const voter of this.#measured) if (isGone(voter)) this.#ranking.latencies.forget(voter);
+    forgetIn(isGone, this.#measured);
   }
 
   /** This member ranks first whatever its disk takes. */

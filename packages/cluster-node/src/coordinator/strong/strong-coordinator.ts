@@ -14,6 +14,7 @@ import { type AtomicStep, versionOfMeta } from '@kv/wire';
 import { conflictReceipt, type RegisterConfirm } from '@kv/wire/internal';
 import { changeCounters, countStoredRead } from '../../base/count-requests.ts';
 import { RequestError } from '../../base/errors.ts';
+import type { IsGone } from '../../base/forget-members.ts';
 import { pendingIntentIn } from '../../base/intents.ts';
 import { maxTimeoutMs } from '../../base/options.ts';
 import { isExpired, openRecord, tombstoneRecord } from '../../base/record.ts';
@@ -193,6 +194,11 @@ export class StrongCoordinator {
       nowMs,
       done: (...result) => reply(confirmReply(...result)),
     });
+  }
+
+  forgetMembers(isGone: IsGone): void {
+    this.#owners.forgetMembers(isGone);
+    this.#queue.forgetMembers(isGone);
   }
 
   #confirm(confirmation: Confirmation): void {

@@ -10,6 +10,7 @@ import { refusal } from '../../base/refusals.ts';
 import type { Handlers } from '../../cluster/calls/handler.ts';
 import { KeyPolls, type KeyWatcher } from '../../cluster/calls/long-polls.ts';
 import type { Service } from '../../cluster/service.ts';
+import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import type { RangeRecords } from '../ranges/range-records.ts';
 import { signalOf } from './signal-of.ts';
 
@@ -58,6 +59,14 @@ export class KeySignals implements Service {
   tick(): void {
     this.#polls.tick();
     if (this.#polls.size === 0) this.#keyspaces.clear();
+  }
+
+  onTopology(topology: PlacedTopology): void {
+    for (const keyspaceId of this.#keyspaces.keys()) {
+      // A poll may name a keyspace of an epoch that this member does not know yet. Only lower ids were dropped.
+      const isDropped = keyspaceId < topology.state.nextKeyspaceId && topology.keyspaceById(keyspaceId) === undefined;
+      if (isDropped) this.#keyspaces.delete(keyspaceId);
+    }
   }
 
   #keysOf(keyspaceId: number): WatchedKeys {

@@ -1,6 +1,7 @@
 /** Reports the activity of this member to others, and collects the reports of all members. Nothing is sent unless somebody asks. */
 import { type ActivityReport } from '@kv/wire';
 import type { Uses } from '../../base/basics.ts';
+import { forgetIn, type IsGone } from '../../base/forget-members.ts';
 import type { StateOf } from '../../base/member-state.ts';
 import type { ClusterNodePorts } from '../../base/ports.ts';
 import type { Handlers } from '../../cluster/calls/handler.ts';
@@ -104,6 +105,10 @@ export class ActivityReports implements Service {
     if (this.#latest === undefined || this.#parts.clock.monotonicMs() - this.#latest.startedAt < 2 * usableMs) return;
     this.#latest = undefined;
     this.#answers.clear();
+  }
+
+  forgetMembers(isGone: IsGone): void {
+    forgetIn(isGone, this.#answers, this.#askedAt);
   }
 
   async #askAll(samples: boolean, now: number): Promise<CollectedActivity> {

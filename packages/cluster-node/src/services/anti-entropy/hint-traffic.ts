@@ -3,6 +3,7 @@
  * send the same records again.
  */
 import type { Uses } from '../../base/basics.ts';
+import { forgetIn, type IsGone } from '../../base/forget-members.ts';
 
 export interface HintTrafficParts extends Uses<'clock' | 'options' | 'self'> {
   readonly replayer: { readonly replayed: ReadonlyMap<string, number> };
@@ -48,6 +49,10 @@ export class HintTraffic {
 
   delaysRepairWith(peer: string): boolean {
     return this.isReceiving || this.#isReplaying(peer);
+  }
+
+  forgetMembers(isGone: IsGone): void {
+    forgetIn(isGone, this.#replays);
   }
 
   #note(owner: string, delivered: number): void {

@@ -4,6 +4,7 @@
  * simply repeated. The hints for other data centres are replayed by remote-replay.ts.
  */
 import type { Uses } from '../../base/basics.ts';
+import { forgetIn, type IsGone } from '../../base/forget-members.ts';
 import { partitioningOf } from '../../base/partitioning.ts';
 import { type Range, rangeNamed } from '../../base/range.ts';
 import { type Outcome, SendWindow } from '../../base/send-window.ts';
@@ -53,6 +54,10 @@ export class HintReplayer {
       void (transfers.isRemote(owner) ? this.#replayRemotely(owner) : this.#replay(owner));
     }
     for (const owner of this.#windows.keys()) if (!owners.includes(owner)) this.#windows.delete(owner);
+  }
+
+  forgetMembers(isGone: IsGone): void {
+    forgetIn(isGone, this.replayed);
   }
 
   #isOpenTo(owner: string): boolean {

@@ -26,6 +26,7 @@ import {
   isTombstoneMeta,
 } from '@kv/wire/internal';
 import type { Uses } from '../../base/basics.ts';
+import { forgetIn, type IsGone } from '../../base/forget-members.ts';
 import { maxPartitions, nameOfRange, type Range, rangeNamed } from '../../base/range.ts';
 import type { StoredRecord } from '../../base/record.ts';
 import type { WriteFailure } from '../../base/storage-failures.ts';
@@ -181,6 +182,10 @@ export class HintStore {
       else isWhole = false;
     }
     return isWhole;
+  }
+
+  forgetMembers(isGone: IsGone): void {
+    forgetIn(isGone, this.#dropped);
   }
 
   /**

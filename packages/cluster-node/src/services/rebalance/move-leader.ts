@@ -118,6 +118,7 @@ export class MoveLeader {
     const current = topology();
     const { state } = current;
     for (const id of this.#drained.keys()) if (!isLeaving(id, state)) this.#drained.delete(id);
+    for (const id of this.#reports.keys()) if (current.member(id) === undefined) this.#reports.delete(id);
     if (this.#isBusy || now < this.#scanAt || (now < this.#nextAt && !this.#isHalfOver(state))) return;
     this.#trackSilence(state, now);
     if (state.elastic === undefined) return this.#correctFirstLayout(current, now);

@@ -7,6 +7,7 @@
 import { type HeldKey, type KeyState, versionOfMeta, type Want } from '@kv/wire';
 import { compareMetas, maxPollKeys } from '@kv/wire/internal';
 import type { Uses } from '../../base/basics.ts';
+import { forgetIn, type IsGone } from '../../base/forget-members.ts';
 import { kindOf } from '../../base/keyspace-kind.ts';
 import type { StateOf } from '../../base/member-state.ts';
 import { isLiveWithoutBytes, openRecord } from '../../base/record.ts';
@@ -59,6 +60,10 @@ export class BatchedReads implements Reads<KeyState> {
       if (this.#waiting.get(keyspaceId) === next) this.#waiting.delete(keyspaceId);
       this.#run(keyspaceId, next);
     });
+  }
+
+  forgetMembers(isGone: IsGone): void {
+    forgetIn(isGone, this.#failing);
   }
 
   #run(keyspaceId: number, reads: readonly SharedRead<KeyState>[]): void {

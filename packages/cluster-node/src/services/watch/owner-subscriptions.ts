@@ -8,6 +8,7 @@
 import { type ReplicaWatchReply, Subscription } from '@kv/wire';
 import { nameOfBytes } from '@kv/wire/internal';
 import type { Uses } from '../../base/basics.ts';
+import { forgetIn, type IsGone } from '../../base/forget-members.ts';
 import { memberWaitMs } from '../../cluster/calls/long-polls.ts';
 import { isVacant } from '../../cluster/topology/places.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
@@ -65,6 +66,10 @@ export class OwnerSubscriptions {
       // The last signals of a former owner are dropped with its subscription.
       if (this.#move(name, subscribed, this.#ownersOf(subscribed.key))) this.#signal(name, readAgain);
     }
+  }
+
+  forgetMembers(isGone: IsGone): void {
+    forgetIn(isGone, this.#subscriptions);
   }
 
   #ownersOf(key: Uint8Array): readonly string[] {

@@ -10,6 +10,7 @@
  */
 import type { Changes, ChangesReply, KeyPoll, ReadState, WatchReply } from '@kv/wire';
 import { RequestError } from '../../base/errors.ts';
+import type { IsGone } from '../../base/forget-members.ts';
 import { KeyPolls } from '../../cluster/calls/long-polls.ts';
 import type { Service } from '../../cluster/service.ts';
 import { BatchedReads, type BatchedReadsParts } from './batched-reads.ts';
@@ -32,6 +33,7 @@ export interface WatchLoad {
 export class Watches implements Service {
   readonly #parts: WatchesParts;
   readonly #reads: SharedReads;
+  readonly #batchedReads: BatchedReads;
   readonly #watcherParts: ClientKeysParts;
   readonly #keys: KeyPolls<ReadState, ClientKeys>;
   readonly #changes: ChangePolls;
@@ -44,6 +46,7 @@ export class Watches implements Service {
     const { exactMembers, self, stateOf, timers, topology } = parts;
     this.#parts = parts;
     this.#reads = new SharedReads(parts);
+    this.#batchedReads = new BatchedReads(parts, this.#reads);
     this.#watcherParts = { clock, deadlineClock, topology, reads: this.#reads };
     this.#changes = new ChangePolls({
       ...{ clock, follower, handshake, options, peers, random, ready, stateOf, timers, topology },
@@ -51,7 +54,7 @@ export class Watches implements Service {
       self,
       repairs: this.#reads,
       quiet: new QuietFeeds(parts, () => this.#changes.feeds.size),
-      reads: new BatchedReads(parts, this.#reads),
+      reads: this.#batchedReads,
     });
     this.#keys = new KeyPolls(parts);
   }
@@ -98,7 +101,10 @@ export class Watches implements Service {
 
   /** Waiting polls are answered, so that a revoked token or a dropped keyspace ends its watches at once. */
   onTopology(): void {
-    for (const owners of this.#owners.values()) owners.onTopology();
+    for (const [keyspaceId, owners] of this.#owners) {
+      owners.onTopology();
+      if (this.#parts.topology().keyspaceById(keyspaceId) === undefined) this.#owners.delete(keyspaceId);
+    }
     this.#keys.answerAll();
     this.#changes.onTopology();
   }
@@ -108,6 +114,11 @@ export class Watches implements Service {
     this.#isStopped = true;
     this.#keys.closeAll();
     this.#changes.feeds.closeAll();
+  }
+
+  forgetMembers(isGone: IsGone): void {
+    this.#batchedReads.forgetMembers(isGone);
+    for (const owners of this.#owners.values()) owners.forgetMembers(isGone);
   }
 
   #ownersIn(keyspaceId: number): OwnerSubscriptions {

@@ -48,4 +48,7 @@ it('keeps dropped hints under one label when other owners get more hints', async
   expect(Object.keys(first)).toHaveLength(9);
   expect(first).toMatchObject({ 'node-200': 2, '(others)': 384 });
   expect(await droppedAfter((number) => 200 - number)).toEqual(first);
+  // The node has forgotten all these owners.
+  record({ ...statusWithHints(() => ({ count: 0, dropped: 0 })), hints: [] });
+  expect(await samplesOf(registry, 'kv_hints_dropped_total')).toEqual({ '(others)': 384 });
 });

@@ -37,9 +37,17 @@ export function addHintMetrics(registry: Registry): SetMetrics {
   const oldest = new Gauge(options('kv_hints_oldest_seconds', 'Age of the oldest of these hints.'));
   const dropped = new Counter(options('kv_hints_dropped_total', countedBy.hintsDropped[1]));
   // A counter must never fall, so dropped hints stay under their first label: only the first owners with any are named.
-  const namedForDrops = new Set<string>();
+  const drops = new Map<string, { readonly isNamed: boolean; readonly count: number }>();
+  /** The hints of unnamed owners that have departed, and that the status no longer lists. */
+  let ofForgotten = 0;
   return (status) => {
     for (const metric of [queued, bytes, oldest, dropped]) metric.reset();
+    for (const [owner, { isNamed, count }] of drops) {
+      if (status.hints.some((hints) => hints.owner === owner && hints.dropped >= count)) continue;
+      drops.delete(owner);
+      if (!isNamed) ofForgotten += count;
+    }
+    if (ofForgotten > 0) dropped.inc({ owner: others }, ofForgotten);
     const oldestMs = new Map<string, number>();
     for (const [rank, hints] of status.hints.toSorted((a, b) => b.count - a.count).entries()) {
       const labelIf = (isNamed: boolean): string => (isNamed ? nameOf(status, hints.owner) : others);
@@ -47,8 +55,10 @@ export function addHintMetrics(registry: Registry): SetMetrics {
       queued.inc({ owner }, hints.count);
       bytes.inc({ owner }, hints.bytes);
       oldestMs.set(owner, Math.max(oldestMs.get(owner) ?? 0, hints.oldestAgeMs));
-      if (hints.dropped > 0 && namedForDrops.size < maxNamed) namedForDrops.add(hints.owner);
-      dropped.inc({ owner: hints.dropped === 0 ? owner : labelIf(namedForDrops.has(hints.owner)) }, hints.dropped);
+      const isNamed =
+        drops.get(hints.owner)?.isNamed ?? [...drops.values()].filter((each) => each.isNamed).length < maxNamed;
+      if (hints.dropped > 0) drops.set(hints.owner, { isNamed, count: hints.dropped });
+      dropped.inc({ owner: hints.dropped === 0 ? owner : labelIf(isNamed) }, hints.dropped);
     }
     for (const [owner, ageMs] of oldestMs) oldest.set({ owner }, ageMs / 1000);
   };
