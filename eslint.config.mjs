@@ -111,6 +111,7 @@ const layersOf = {
     'links',
     'latency',
     'scaling',
+    'years',
     'planted-bugs',
     'cli',
   ],

@@ -66,6 +66,7 @@ export interface CampaignResults {
   readonly without: readonly PlannedKind[];
   readonly bug?: string | undefined;
   readonly slowdown?: number | undefined;
+  readonly changes?: number | undefined;
   /** One result of each seed. */
   readonly results: readonly SeedResult[];
   /** Seeds whose two runs had different hashes. */
@@ -124,7 +125,7 @@ function failedSeed(
 }
 
 function replayCommand(
-  { scenario, bug, slowdown }: CampaignResults,
+  { scenario, bug, slowdown, changes }: CampaignResults,
   seed: number,
   without: readonly PlannedKind[],
 ): string {
@@ -132,6 +133,7 @@ function replayCommand(
   if (without.length > 0) command.push('--without', without.join(','));
   if (bug !== undefined) command.push('--bug', bug);
   if (slowdown !== undefined) command.push('--slowdown', slowdown);
+  if (changes !== undefined) command.push('--changes', changes);
   return command.join(' ');
 }
 

@@ -40,6 +40,7 @@ const bugsOfCi = [
   'no-sync-before-ack',
   'page-without-quorum',
   'passes-send-queue',
+  'remembers-departed',
   'restamps-retries',
   'serves-earlier-names',
   'waits-for-slow-replica',
@@ -229,6 +230,12 @@ describe('runSeed', () => {
       expect((await runClean('links', seed)).violations).toEqual([]);
     },
   );
+
+  it('finds nothing that grows while 200 servers join and depart', { tags: 'thorough' }, async () => {
+    const { violations, faults } = await runClean('years', 1);
+    expect(violations).toEqual([]);
+    expect([faults.crash.fired, faults.death.fired, faults.outage.fired]).toEqual([20, 10, 10]);
+  });
 
   it('keeps keys available with a memtable that is smaller than a value', { tags: 'soak' }, async () => {
     expect((await runClean('membership', 720_108)).violations).toEqual([]);

@@ -20,6 +20,7 @@ import { ShopRun } from './shop/shop-run.ts';
 import type { Incident } from './unattended/draw.ts';
 import { UnattendedRun } from './unattended/unattended-run.ts';
 import type { FaultCount, FaultKind } from './world/kernel/fault-log.ts';
+import { YearsRun } from './years/years-run.ts';
 
 export interface SeedResult {
   readonly scenario: ScenarioName;
@@ -107,13 +108,15 @@ function runOf(
   | LatencyRun
   | OutageRun
   | LinkRun
-  | ScalingRun {
+  | ScalingRun
+  | YearsRun {
   if (settings.scenario === 'centres' && hasSiteOutages(settings.seed)) return new OutageRun(settings);
   if (settings.scenario === 'links') return new LinkRun(settings);
   if (settings.scenario === 'latency') return new LatencyRun(settings);
   if (settings.scenario === 'maintenance') return new MaintenanceRun(settings);
   if (settings.scenario === 'restore') return new RestoreRun(settings);
   if (settings.scenario === 'scaling') return new ScalingRun(settings);
+  if (settings.scenario === 'years') return new YearsRun(settings);
   if (settings.scenario === 'recovery') return new RecoveryRun(settings);
   if (settings.scenario === 'overload') return new OverloadRun(settings);
   if (settings.scenario === 'collections') return new ShopRun(settings);

@@ -135,7 +135,7 @@ async function soak(argv, progress) {
     await follow(command, runChild(process.execPath, line, { cwd: root, output: 'inherit', ...limit }));
   }
   for (const scenario of simulations) {
-    const options = `--scenario ${scenario} --count 20 --no-bug-search`.split(' ');
+    const options = `--count 20 --no-bug-search --scenario ${scenario}`.split(' ');
     const line = [join(root, 'packages/simulation/dist/cli/main.js'), ...options];
     await follow(
       `simulation ${scenario}`,
@@ -196,6 +196,7 @@ const simulations = [
   'latency',
   'scaling',
   'links',
+  'years --changes 3000 --count 1',
 ];
 
 /** Each entry is the folder of a program, followed by its options. */

@@ -22,6 +22,7 @@ export interface SimulateArguments {
   readonly without: readonly PlannedKind[];
   /** See `SeedSettings`. */
   readonly slowdown?: number;
+  readonly changes?: number;
   /** File for the trace of a single seed. */
   readonly trace: string | undefined;
   /** Cluster sizes to measure while idle. If any are given, no seeds run. */
@@ -43,6 +44,7 @@ export const usage: string = `npm run simulate -- [options]
   --without KINDS   leave faults out, for example loss,crash
   --bug NAME        run with this bug planted: ${plantedBugs.map(({ name }) => name).join(', ')}
   --slowdown N      give the nodes processors that are N times slower than real ones
+  --changes N       the number of joins and departures in years (default 200)
   --trace FILE      write down everything that happens in a single seed
   --members N,N     run no seeds, but grow a cluster and measure it at these sizes, for example 12,50,200
   --renew-seeds B,B replace the seeds with which the tests find these bugs, if they no longer work; stale checks all bugs
@@ -67,6 +69,7 @@ export function parseArguments(args: readonly string[]): SimulateArguments | und
     throw new UsageError(`--bug must be one of ${plantedBugs.map(({ name }) => name).join(', ')}, got ${bug}`);
   }
   if (trace !== undefined && count !== 1) throw new UsageError('--trace writes down one seed: add --count 1');
+  if (values.changes !== undefined && scenario !== 'years') throw new UsageError('--changes needs --scenario years');
   const jobs = count === 1 ? 2 : Math.min(maxJobs, Math.max(2, availableParallelism()));
   return {
     scenario,
@@ -81,6 +84,7 @@ export function parseArguments(args: readonly string[]): SimulateArguments | und
       .map((kind) => oneOf('--without', kind, [...new Set([...plannedKinds, ...incidentKinds])])),
     bug,
     ...(values.slowdown !== undefined && { slowdown: integer('--slowdown', values.slowdown, 1, 10_000) }),
+    ...(values.changes !== undefined && { changes: integer('--changes', values.changes, 1, 1_000_000) }),
     trace,
     members: (values.members ?? '')
       .split(',')
@@ -100,7 +104,7 @@ function bugsToRenew(list: string | undefined): readonly string[] {
 function parse(args: readonly string[]) {
   const string = { type: 'string' } as const;
   const boolean = { type: 'boolean' } as const;
-  const numbers = { seed: string, count: string, jobs: string, slowdown: string };
+  const numbers = { seed: string, count: string, jobs: string, slowdown: string, changes: string };
   const names = { scenario: string, without: string, bug: string, trace: string, members: string };
   const options = {
     ...numbers,

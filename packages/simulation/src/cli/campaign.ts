@@ -52,6 +52,7 @@ export async function runCampaign(
     without: args.without,
     bug: args.bug,
     slowdown: args.slowdown,
+    changes: args.changes,
     results,
     mismatches,
     reductions,
@@ -143,8 +144,15 @@ async function seekBugs(
   };
 }
 
-function taskOf({ scenario, without, bug, slowdown }: SimulateArguments, seed: number): SeedTask {
-  return { scenario, seed, without, ...(bug !== undefined && { bug }), ...(slowdown !== undefined && { slowdown }) };
+function taskOf({ scenario, without, bug, slowdown, changes }: SimulateArguments, seed: number): SeedTask {
+  return {
+    scenario,
+    seed,
+    without,
+    ...(bug !== undefined && { bug }),
+    ...(slowdown !== undefined && { slowdown }),
+    ...(changes !== undefined && { changes }),
+  };
 }
 
 function runnerAt(runners: readonly TaskRunner[], index: number): TaskRunner {

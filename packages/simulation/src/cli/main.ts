@@ -53,10 +53,11 @@ async function printSizes({ members, json }: SimulateArguments): Promise<number>
   return 0;
 }
 
-async function writeTrace({ scenario, seed, without, bug, slowdown }: SimulateArguments, path: string): Promise<void> {
+async function writeTrace(args: SimulateArguments, path: string): Promise<void> {
+  const { scenario, seed, without, bug, slowdown, changes } = args;
   const file = createWriteStream(path);
   const onTrace = (line: string): void => void file.write(`${line}\n`);
-  await runSeed({ scenario, seed, without: new Set(without), onTrace, slowdown, bug: plantedBug(bug) });
+  await runSeed({ scenario, seed, without: new Set(without), onTrace, slowdown, changes, bug: plantedBug(bug) });
   file.end();
   await finished(file);
 }

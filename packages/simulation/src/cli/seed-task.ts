@@ -13,4 +13,5 @@ export interface SeedTask {
   /** See `SeedSettings`. */
   readonly stopsEarly?: boolean;
   readonly slowdown?: number;
+  readonly changes?: number;
 }

@@ -22,11 +22,11 @@ process.on('message', (task: SeedTask) => {
   });
 });
 
-async function run({ scenario, seed, without, bug: name, isHarmless, stopsEarly, slowdown }: SeedTask): Promise<void> {
+async function run({ scenario, seed, without, bug: name, isHarmless, ...settings }: SeedTask): Promise<void> {
   unhandled.length = 0;
   const planted = plantedBug(name);
   const bug = planted !== undefined && isHarmless === true ? harmless(planted) : planted;
-  const result = await runSeed({ scenario, seed, without: new Set(without), bug, stopsEarly, slowdown });
+  const result = await runSeed({ ...settings, scenario, seed, without: new Set(without), bug });
   // Node reports the last unhandled rejections of the run only when its promise jobs are over.
   await setImmediate();
   const all: SeedResult = { ...result, violations: [...result.violations, ...unhandled] };

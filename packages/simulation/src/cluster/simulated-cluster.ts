@@ -140,6 +140,13 @@ export class SimulatedCluster {
     this.#nodes.delete(node.machine.name);
   }
 
+  /** Frees the memory of a node that was dismissed. */
+  forget({ machine, config }: SimulatedNode): void {
+    this.#allNodes.delete(machine.name);
+    this.#addresses.delete(config.nodeId);
+    this.#world.scrap(machine);
+  }
+
   /** The addresses of the current members. */
   get addresses(): string[] {
     return [...this.nodes.values()].map(({ config }) => config.address);

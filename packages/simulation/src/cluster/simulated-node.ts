@@ -16,7 +16,7 @@ import {
 } from '@kv/cluster-node';
 import type { HintStore, Losses } from '@kv/cluster-node/internal';
 import { openManifestImage } from '@kv/lsm-storage';
-import type { Codec, FileSystem, Manifest, RunPage, StorageEngine } from '@kv/lsm-storage/core';
+import type { Codec, FileSystem, KeyedEntry, Manifest, RunPage, StorageEngine } from '@kv/lsm-storage/core';
 import { decodeFrame, encodeAcceptorKey, encodeDataKey, type TopologyState } from '@kv/wire';
 import { bucketOf } from '../history/range-names.ts';
 import { type CrashLosses, type CrashOutcome, processCrash } from '../world/disk/crash.ts';
@@ -117,6 +117,11 @@ export class SimulatedNode {
     return this.#node;
   }
 
+  /** The storage of the node that started last. */
+  get engine(): StorageEngine | undefined {
+    return this.#engine;
+  }
+
   get ready(): boolean {
     return this.#node?.ready === true;
   }
@@ -188,6 +193,16 @@ export class SimulatedNode {
     this.#isInspected = true;
     try {
       return this.#engine?.getEntrySync(encodeKey(bucket, keyspaceId, key)) !== undefined;
+    } finally {
+      this.#isInspected = false;
+    }
+  }
+
+  /** All records in the storage of this running node. It takes no virtual time. */
+  records(): KeyedEntry[] {
+    this.#isInspected = true;
+    try {
+      return [...(this.#engine?.scan() ?? [])];
     } finally {
       this.#isInspected = false;
     }

@@ -4,6 +4,7 @@ import * as caughtUp from './caught-up-bugs.ts';
 import * as centres from './centre-bugs.ts';
 import * as contexts from './context-bugs.ts';
 import * as eventual from './eventual-bugs.ts';
+import * as growth from './growth-bugs.ts';
 import * as healing from './healing-bugs.ts';
 import * as hedging from './hedging-bugs.ts';
 import * as links from './link-bugs.ts';
@@ -53,6 +54,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   ...showing('centres', centres),
   ...showing('latency', hedging),
   ...showing('links', links),
+  ...showing('years', growth),
 ].sort((a, b) => (a.name < b.name ? -1 : 1));
 
 /** @param bugs a module that exports nothing else */
@@ -80,6 +82,7 @@ export function bugsWithin(scenario: ScenarioName): readonly PlantedBug[] {
     'latency',
     'scaling',
     'links',
+    'years',
   ].includes(scenario);
   if (hasOwnBugs) return plantedBugs.filter(({ within }) => within === scenario);
   return plantedBugs.filter(({ within }) => within === undefined || [scenario, ...keyspaces].includes(within));

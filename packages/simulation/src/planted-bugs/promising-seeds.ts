@@ -15,6 +15,7 @@ import type { FaultEpisode } from '../scenario/fault-plan.ts';
 import type { ScenarioName } from '../scenario/scenarios.ts';
 import { Simulation } from '../scenario/simulation.ts';
 import { drawRun, healAfterMs, type Incident, longerThanRunMs } from '../unattended/draw.ts';
+import { yearsOptions } from '../years/draw.ts';
 import { plantedBug } from './all-planted-bugs.ts';
 
 /** The settings and faults of a seed. */
@@ -363,6 +364,7 @@ export function* promisingSeeds(
     if (scenario === 'overload') return { load: drawLoad(seed), options: optionsOf(seed, drawLoad(seed)), plan: [] };
     if (scenario === 'maintenance') return { options: drawMaintenance(seed).options, plan: [] };
     if (scenario === 'restore') return { options: drawRestore(seed).options, plan: [] };
+    if (scenario === 'years') return { options: yearsOptions(seed), plan: [] };
     if (scenario === 'links') {
       const links = drawLinks(seed);
       return { links, options: linkOptions(seed, links), plan: [] };

@@ -28,7 +28,8 @@ export interface PlantedBug extends Replacements {
     | 'maintenance'
     | 'restore'
     | 'latency'
-    | 'links';
+    | 'links'
+    | 'years';
   /** Makes the SDK clients of `overload` and `latency`. */
   readonly connect?: typeof connectWith;
   /** Makes the SDK clients of the scenarios with `hasSdk`. */

@@ -61,6 +61,7 @@ export interface Scenario {
  * - `latency`: a light load beside one node that pauses, restarts or is slow. See `latency/`.
  * - `scaling`: the autoscaler sizes a cluster in three zones, while moves stall and its leader crashes. See `scaling/`.
  * - `links`: the nodes have the connections of real nodes, which are forgotten, cut or too narrow. See `links/`.
+ * - `years`: servers, keyspaces and tokens come and go by the hundred, and nothing may grow. See `years/`.
  */
 export const scenarioNames = [
   'eventual',
@@ -82,6 +83,7 @@ export const scenarioNames = [
   'latency',
   'scaling',
   'links',
+  'years',
 ] as const;
 export type ScenarioName = (typeof scenarioNames)[number];
 
@@ -122,6 +124,7 @@ export const scenarios: Readonly<Record<ScenarioName, Scenario>> = {
   latency: { keyspaces: ['eventual', 'strong', 'siblings'], faults: true },
   scaling: { keyspaces: ['eventual', 'strong'], faults: true },
   links: { keyspaces: ['eventual', 'strong', 'siblings'], faults: true },
+  years: { keyspaces: ['eventual', 'strong', 'siblings'], faults: true },
   overload: { keyspaces: ['eventual', 'strong'], faults: true },
   atomic: { keyspaces: ['strong'], faults: true, moving: 0.2, splitting: 0.3, hasFocus: true, bank: 1, oneCopy: 0.3 },
   collections: { keyspaces: ['strong'], faults: true, oneCopy: 0.3 },

@@ -55,6 +55,8 @@ export interface SeedSettings {
   readonly bug?: PlantedBug | undefined;
   /** Gives the nodes processors that are this many times slower than real ones. */
   readonly slowdown?: number | undefined;
+  /** The number of joins and departures in `years`. It is rounded up to a multiple of 40. Default: 200. */
+  readonly changes?: number | undefined;
   /** Ends the run soon after the first violation that is certain before the end. The other checks are then left out. */
   readonly stopsEarly?: boolean | undefined;
   /** Receives every line of the trace. */

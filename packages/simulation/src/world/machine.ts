@@ -83,7 +83,7 @@ export class Machine {
   /** Listens at an address of the network until it crashes. */
   listen(address: string, handlers: EndpointHandlers): Endpoint {
     const endpoint = this.#world.network.attach(address, this.#requireIncarnation(), handlers);
-    this.#endpoints.push(endpoint);
+    this.#endpoints = [...this.#endpoints.filter(({ closed }) => !closed), endpoint];
     return endpoint;
   }
 

@@ -50,6 +50,12 @@ export class World {
     return machine;
   }
 
+  /** Frees the memory of a machine that is down for good, and of the connections that have ended. */
+  scrap({ name }: Machine): void {
+    this.#machines.delete(name);
+    this.network.forgetClosed();
+  }
+
   machines(): readonly Machine[] {
     return [...this.#machines.values()];
   }

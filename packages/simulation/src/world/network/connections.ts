@@ -29,6 +29,10 @@ export class Connections {
     return connection;
   }
 
+  forgetBroken(): void {
+    for (const [pair, { broken }] of this.#byPair) if (broken) this.#byPair.delete(pair);
+  }
+
   of(endpoint: Endpoint): Connection[] {
     return [...this.#byPair.values()].filter(({ broken, ends }) => !broken && ends.includes(endpoint));
   }

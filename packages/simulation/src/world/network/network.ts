@@ -40,7 +40,7 @@ export class Network {
   readonly #dependencies: NetworkDependencies;
   readonly #endpoints = new Map<string, Endpoint>();
   /** In the order in which they were made. */
-  readonly #links: Link[] = [];
+  #links: Link[] = [];
   /** By the sender's address, then by the receiver's. */
   readonly #linksFrom = new Map<string, Map<string, Link>>();
   readonly #hosts = new Set<string>();
@@ -76,6 +76,15 @@ export class Network {
     if (this.#endpoints.get(endpoint.address) === endpoint) this.#endpoints.delete(endpoint.address);
     if (!this.options.reportsDeadPeers) return;
     for (const connection of this.#connections.of(endpoint)) this.#break(connection);
+  }
+
+  /** Forgets broken connections, and the links from and to addresses at which nobody listens, with their blocks and noise. */
+  forgetClosed(): void {
+    const isOpen = ({ from, to }: Link): boolean => this.#endpoints.has(from) && this.#endpoints.has(to);
+    this.#connections.forgetBroken();
+    for (const link of this.#links) if (!isOpen(link)) this.#linksFrom.get(link.from)?.delete(link.to);
+    for (const [from, links] of this.#linksFrom) if (links.size === 0) this.#linksFrom.delete(from);
+    this.#links = this.#links.filter(isOpen);
   }
 
   /** Sends the concatenated parts as one frame, best effort. The bytes are copied. */

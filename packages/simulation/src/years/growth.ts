@@ -1,0 +1,58 @@
+/** Compares the figures of the second half of a run with those of the first. */
+import type { Violation } from '../history/history.ts';
+import { cacheBytes, memtableBytes } from './draw.ts';
+
+export type Unit = 'bytes' | 'files' | 'entries';
+
+export interface Figure {
+  readonly unit: Unit;
+  readonly value: number;
+  /** If the value is a sum: its largest part. A bound applies to each part. */
+  readonly largest?: number;
+}
+
+/** By name. A figure that is missing was not measured. */
+export type Figures = ReadonlyMap<string, Figure>;
+
+/** A figure that grows steadily from nothing doubles. One that only varies stays within this factor, plus the slack. */
+const maxFactor = 1.25;
+const slack: Readonly<Record<Unit, number>> = { bytes: 128, files: 4, entries: 12 };
+
+/** The figures that may grow, each up to a limit of the product. */
+const namedBounds: readonly { readonly figure: RegExp; readonly max: number; readonly of: string }[] = [
+  {
+    figure: / former$|Membership\.#former$/,
+    max: 1024,
+    of: 'the former members in the topology, which still get replies',
+  },
+  { figure: /Tombstones\.#byId$/, max: 1024, of: 'the members that gossip must not learn again' },
+  { figure: / (removed|awaited)$/, max: 256, of: 'the members in the topology that healing has removed' },
+  { figure: /: .* changes$/, max: 16, of: 'the ids of the last changes in the topology' },
+  { figure: /KeyspaceHistory\.#changes\b/, max: 256, of: 'the last changes of keyspaces' },
+  {
+    figure: /: (PartitionPlans|SharedRanges|PreferenceLists)\./,
+    max: 16,
+    of: 'the partitions or keyspaces of a topology',
+  },
+  { figure: /JournalTail\.#entries$/, max: cacheBytes / 32 / 240, of: 'the last entries of a journal' },
+  {
+    figure: /: (History|SlowRequests|Window)\.|#ownReport\b/,
+    max: 256,
+    of: 'the periods and samples of recent activity',
+  },
+  { figure: /^an engine:/, max: (memtableBytes + cacheBytes) / 64, of: 'the memtable and the cache' },
+];
+
+export function checkGrowth(first: Figures, second: Figures): Violation[] {
+  return [...second].flatMap(([name, { unit, value, largest = value }]) => {
+    const bound = namedBounds.find(({ figure }) => figure.test(name));
+    if (bound !== undefined) {
+      const message = `${name}: ${largest} ${unit} exceed the bound of ${bound.max} for ${bound.of}`;
+      return largest > bound.max ? { check: 'stays-bounded', operations: [], message } : [];
+    }
+    const before = first.get(name)?.value;
+    if (before === undefined || value <= maxFactor * before + slack[unit]) return [];
+    const message = `${name}: ${before} ${unit} in the first half, and ${value} in the second`;
+    return { check: 'stays-bounded', operations: [], message };
+  });
+}
