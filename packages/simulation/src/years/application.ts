@@ -1,5 +1,6 @@
 /** One SDK client that lives as long as the run. It uses the same keys of all three kinds, their watches, and a lock. */
 import { type Keyspace, type KvClient, KvError } from '@kv/client-sdk/core';
+import type { ClusterNode, GetResult, PutResult } from '@kv/cluster-node';
 import type { KeyspaceOptions } from '../options/keyspace-options.ts';
 import type { OperationCounts } from '../scenario/recorder.ts';
 import type { World } from '../world/world.ts';
@@ -77,6 +78,28 @@ export class Application {
     const signal = this.#call('set a watched key', () => kv.keyspace('eventual').set('signal', this.#turn));
     await Promise.all([step(), signal, ...this.#used.map((used) => this.#change(used))]);
     await this.#call('release the lock', () => lock.release());
+  }
+
+  /** Replaces the cart through this node, as a request over HTTP does. So the cart's context learns of nearly every server. */
+  async changeCartAt(node: ClusterNode): Promise<void> {
+    const { kv, violated, world } = this.#dependencies;
+    const cart = { keyspace: 'siblings', key: new TextEncoder().encode('cart') };
+    const value = new TextEncoder().encode(String(this.#turn));
+    await until(world, 'the cart took no write', async () => {
+      const read = await new Promise<GetResult>((done) => node.get(cart, done));
+      const write = {
+        ...cart,
+        value,
+        contentType: 'application/json',
+        context: 'context' in read ? read.context : undefined,
+      };
+      const { outcome } = await new Promise<PutResult>((done, refused) => node.put(write, done, refused));
+      return outcome === 'applied';
+    });
+    const { siblings } = await this.#call('get the cart', () => kv.keyspace<number>('siblings').getSiblings('cart'));
+    const values = siblings.map((sibling) => sibling.value);
+    if (values.length === 0 || values.some((each) => each !== this.#turn))
+      violated({ check: 'outlives-servers', message: `the cart has [${values.join()}] instead of ${this.#turn}` });
   }
 
   /** Writes a key of a keyspace that will not last, and watches it once. */

@@ -15,13 +15,14 @@ export const healAfterMs = 2000;
 export const memtableBytes: number = 2 ** 17;
 export const cacheBytes: number = 2 ** 17;
 
-/** The nodes have the product's defaults, except that a short run fills memtables, and has many purges. */
+/** The nodes have the product's defaults, except that a short run fills memtables and sibling contexts, and has many purges. */
 export function yearsOptions(seed: number): ScenarioOptions {
   const { cluster, keyspaces, ...rest } = optionsOf(seed, { nodes: 3 }, 'years');
   const purge = { afterMs: hourMs, intervalMs: 10_000 };
+  const contexts = { maxEntries: 4, writes: 4 };
   return {
     ...rest,
-    cluster: { ...cluster, partitions: 8, memtableBytes, cacheBytes, compress: false, jobWaitMs: 1, purge },
+    cluster: { ...cluster, partitions: 8, memtableBytes, cacheBytes, compress: false, jobWaitMs: 1, purge, contexts },
     keyspaces: keyspaces.map((each) => ({ ...each, sloppy: false, changesKeptMs })),
   };
 }

@@ -121,7 +121,8 @@ export class YearsRun {
     for (let round = 0; round < this.#roundsPerHalf; round += 1) {
       for (const step of this.#nextRound(application)) {
         await this.#finish(application.workDuring(step));
-        await this.#finish(this.#lookLikeDashboard());
+        const newest = [...this.#cluster.nodes.values()].at(-1)?.node;
+        await this.#finish(Promise.all([newest && application.changeCartAt(newest), this.#lookLikeDashboard()]));
         world.leap(leapMs);
       }
       await this.#finish(application.catchUp());
