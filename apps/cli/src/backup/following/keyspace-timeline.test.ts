@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest';
 import type { BackedUpKeyspace } from '../targets/backup-document.ts';
+import type { LogIndex } from '../targets/log-index.ts';
 import { keyspacesAt, KeyspaceTimeline } from './keyspace-timeline.ts';
 import type { Members } from '../copying/members.ts';
 
@@ -12,7 +13,7 @@ const change = (epoch: number, seconds: number, ...names: string[]) => ({
   keyspaces: named(...names) as never,
 });
 
-function at({ found }: Pick<KeyspaceTimeline, 'found'>, seconds: number): string {
+function at({ found }: Pick<LogIndex, 'found'>, seconds: number): string {
   const marks = [10, 60].map((each) => ({ until: iso(each), absent: 0, ends: {} }));
   const { keyspaces, doubt } = keyspacesAt(document, { found, marks }, new Date(iso(seconds)));
   return [keyspaces.map(({ name }) => name).join(), ...(doubt === undefined ? [] : [doubt])].join(': ');
@@ -56,4 +57,16 @@ it('in an index of an earlier release, a change is in doubt since the copy befor
     { at: iso(60), keyspaces: named('a', 'b', 'c') },
   ];
   expect([at({ found }, 5), at({ found }, 30)]).toEqual(['a,b', expect.stringContaining('keyspace c was created')]);
+});
+
+it('advance notes only the keyspaces that a change concerns', () => {
+  const timeline = new KeyspaceTimeline(document);
+  const changes = [change(2, 1, 'a', 'b', 'c'), change(3, 2, 'a', 'b2', 'c'), change(4, 3, 'b2', 'c')];
+  timeline.advance({ epoch: 4, keyspaces: named('b2', 'c') }, 10_000, [{ epoch: 4, changes }]);
+  expect(timeline.found).toEqual([
+    { after: iso(1), at: iso(1), changed: named('c'), dropped: [] },
+    { after: iso(2), at: iso(2), changed: named('b2'), dropped: [] },
+    { after: iso(3), at: iso(3), changed: [], dropped: ['a'.charCodeAt(0)] },
+  ]);
+  expect([0, 1, 2, 3].map((seconds) => at(timeline, seconds))).toEqual(['a,b', 'a,b,c', 'a,b2,c', 'b2,c']);
 });

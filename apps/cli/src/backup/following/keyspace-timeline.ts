@@ -1,10 +1,11 @@
 /** Tells which keyspaces a cluster had at each moment of a backup's log, and for which moments that is not known. */
 import { areSameKeyspaces, isRestoring, type KeyspaceChanges } from '@kv/cluster-node/internal';
 import type { BackedUpKeyspace, BackupDocument } from '../targets/backup-document.ts';
-import type { LogIndex } from '../targets/log-index.ts';
+import type { KeyspaceChange, LogIndex } from '../targets/log-index.ts';
 import type { Members } from '../copying/members.ts';
 
 type Keyspaces = readonly BackedUpKeyspace[];
+type Change = LogIndex['found'][number];
 type Seen = Pick<Members, 'epoch' | 'keyspaces' | 'centre'>;
 
 /** After a longer time without a look at the cluster, a keyspace may have been created and dropped unseen. */
@@ -12,7 +13,7 @@ const blindAfterMs = 30_000;
 
 export class KeyspaceTimeline {
   /** For the index of the log. */
-  readonly found: LogIndex['found'] = [];
+  readonly found: KeyspaceChange[] = [];
   #epoch: number;
   #keyspaces: Keyspaces;
   /** The keyspaces are known until then, in milliseconds since 1970. */
@@ -62,11 +63,29 @@ export class KeyspaceTimeline {
 
   #add(keyspaces: Keyspaces, afterMs: number, atMs: number): void {
     const [after, at] = [new Date(afterMs).toISOString(), new Date(atMs).toISOString()];
-    this.found.push({ at, after, keyspaces: [...keyspaces] });
+    this.found.push({ at, after, ...differenceOf(this.#keyspaces, keyspaces) });
     this.#keyspaces = keyspaces;
     // Several changes may share a millisecond.
     this.#knownMs = Math.max(this.#knownMs, atMs - 1);
   }
+}
+
+/** The index is rewritten every ten seconds, so it has only the keyspaces that a change concerns. */
+function differenceOf(before: Keyspaces, after: Keyspaces): { changed: BackedUpKeyspace[]; dropped: number[] } {
+  const old = new Map(before.map((keyspace) => [keyspace.id, keyspace]));
+  const isKept = (keyspace: BackedUpKeyspace): boolean => {
+    const other = old.get(keyspace.id);
+    return other !== undefined && other.since === keyspace.since && areSameKeyspaces([other], [keyspace]);
+  };
+  const ids = new Set(after.map(({ id }) => id));
+  return { changed: after.filter((each) => !isKept(each)), dropped: [...old.keys()].filter((id) => !ids.has(id)) };
+}
+
+function applyChange(before: Keyspaces, change: Change): BackedUpKeyspace[] {
+  if ('keyspaces' in change) return change.keyspaces;
+  const byId = new Map([...before, ...change.changed].map((keyspace) => [keyspace.id, keyspace]));
+  for (const id of change.dropped) byId.delete(id);
+  return [...byId.values()];
 }
 
 /** Each change with the time of the member that learned of it first, in the order of the epochs. */
@@ -86,12 +105,13 @@ export function keyspacesAt(
   { found, marks = [] }: Omit<LogIndex, 'until'>,
   moment: Date,
 ): KeyspacesAt {
-  const { keyspaces } = found.findLast(({ at }) => new Date(at) <= moment) ?? document;
+  const made = found.slice(0, found.findLastIndex(({ at }) => new Date(at) <= moment) + 1);
+  const keyspaces = made.reduce(applyChange, document.keyspaces);
   const next = found.find(({ at }) => new Date(at) > moment);
   if (next === undefined) return { keyspaces, doubt: undefined };
   // Earlier releases noted a change at the next copy of the log, however late that was.
   const after = next.after ?? marks.findLast(({ until }) => until < next.at)?.until ?? document.created;
-  const changes = describeChanges(keyspaces, next.keyspaces);
+  const changes = describeChanges(keyspaces, applyChange(keyspaces, next));
   if (new Date(after) >= moment || (next.after === undefined && changes.length === 0))
     return { keyspaces, doubt: undefined };
   const period = `between ${after} and ${next.at}`;

@@ -115,7 +115,8 @@ export class LogFollower {
       this.#departures.push({ after: this.#marks.at(-1)?.until ?? this.#created, at: mark.until, members });
     this.#marks = withMark(this.#marks, mark);
     const index = { until: mark.until, found: this.#timeline.found, marks: this.#marks, departures: this.#departures };
-    await writeIndex(this.#target, this.name, index);
+    const ids = this.members.map(({ id }) => id);
+    await writeIndex(this.#target, this.name, index, ids);
     this.#pending = undefined;
   }
 

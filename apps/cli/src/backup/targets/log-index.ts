@@ -18,24 +18,36 @@ const markSchema = z.object({
 /** Between these two marks, so many members left, and took the ends of their logs along. */
 const departureSchema = z.object({ after: z.iso.datetime(), at: z.iso.datetime(), members: z.number().int() });
 
-const indexSchema = z.object({
+/** The change was made between `after` and `at`. */
+const periodSchema = z.object({ at: z.iso.datetime(), after: z.iso.datetime().optional() });
+
+/** `changed` has the new and the altered keyspaces, and `dropped` has ids. */
+const changeSchema = periodSchema.extend({ changed: z.array(keyspaceSchema), dropped: z.array(z.number().int()) });
+
+const fileSchema = z.object({
   /** The time of the last mark. */
   until: z.iso.datetime(),
-  /** The keyspaces after each change, the newest last. The change was made between `after` and `at`. */
-  found: z.array(
-    z.object({ at: z.iso.datetime(), after: z.iso.datetime().optional(), keyspaces: z.array(keyspaceSchema) }),
-  ),
-  /** The oldest first. Release 0.2.0 wrote none. */
-  marks: z.array(markSchema).optional(),
+  /** Releases up to 0.10.0 listed all keyspaces after each change here. */
+  found: z.array(periodSchema.extend({ keyspaces: z.array(keyspaceSchema) })),
+  /** The oldest first. Release 0.2.0 wrote none. For `changes` see {@link guardMark}. */
+  marks: z.array(markSchema.extend({ changes: z.array(changeSchema).optional() })).optional(),
   /** The checksum leaves it out, so that earlier releases accept the index. */
   departures: z.array(departureSchema).optional(),
 });
 
-export type LogIndex = z.output<typeof indexSchema>;
+type IndexFile = z.output<typeof fileSchema>;
+
+export interface LogIndex extends Pick<IndexFile, 'until' | 'departures'> {
+  /** The changes of keyspaces since the backup, the newest last. */
+  readonly found: readonly (KeyspaceChange | IndexFile['found'][number])[];
+  readonly marks?: readonly LogMark[] | undefined;
+}
+
+export type KeyspaceChange = z.output<typeof changeSchema>;
 export type Departure = z.output<typeof departureSchema>;
 export type LogMark = z.output<typeof markSchema>;
 
-const format: JsonFormat<LogIndex> = { schema: indexSchema, checked: ['until', 'found', 'marks'] };
+const format: JsonFormat<IndexFile> = { schema: fileSchema, checked: ['until', 'found', 'marks'] };
 
 export function folderOfLog(name: string, id: string): string {
   return `logs/${name}/${id}`;
@@ -45,12 +57,32 @@ export function pathOfIndex(name: string): string {
   return `logs/${name}/until`;
 }
 
-export function readIndex(target: Target, name: string): Promise<JsonFile<LogIndex>> {
-  return readJson(target, pathOfIndex(name), format);
+export async function readIndex(target: Target, name: string): Promise<JsonFile<LogIndex>> {
+  const file = await readJson(target, pathOfIndex(name), format);
+  if (file.state !== 'intact') return file;
+  const [first, ...marks] = file.value.marks ?? [];
+  return first?.changes === undefined ? file : { ...file, value: { ...file.value, found: first.changes, marks } };
 }
 
-export function writeIndex(target: Target, name: string, index: LogIndex): Promise<void> {
-  return writeJson(target, pathOfIndex(name), format, index);
+/** @param ids of all members of the backup */
+export function writeIndex(
+  target: Target,
+  name: string,
+  index: Omit<LogIndex, 'found'> & { readonly found: readonly KeyspaceChange[] },
+  ids: readonly string[],
+): Promise<void> {
+  const { found: changes, marks = [] } = index;
+  const guard = changes.length === 0 ? [] : [{ ...guardMark(ids), changes: [...changes] }];
+  return writeJson(target, pathOfIndex(name), format, { ...index, found: [], marks: [...guard, ...marks] });
+}
+
+/**
+ * Returns the first mark of an index that has changes. Releases up to 0.10.0 do not know `changes`, and must refuse the log. If they could
+ * not parse the index, they would only warn, and restore the backup without its log. But they fail if no member's chain matches.
+ */
+function guardMark(ids: readonly string[]): LogMark {
+  const end = { segment: '', chain: 'needs release 0.11.0' };
+  return { until: new Date(0).toISOString(), absent: 0, ends: Object.fromEntries(ids.map((id) => [id, end])) };
 }
 
 /** Extends the checksum of a member's segments, which begins as '', by the SHA-256 of the next one. */
