@@ -21,7 +21,16 @@ export function say(message: string): void {
 
 /** Prints a warning on standard error, and makes it `printable`. */
 export function warn(warning: string): void {
-  print(process.stderr, speaksJson ? toJson({ warning }) : printable(warning, { keepsLines: true }));
+  print(process.stderr, formatWarning(warning));
+}
+
+/** Like {@link warn}, for any number of warnings. It resolves when the system has taken the line, so a slow reader slows the command down. */
+export function warnAndWait(warning: string): Promise<void> {
+  return new Promise((resolve) => print(process.stderr, formatWarning(warning), resolve));
+}
+
+function formatWarning(warning: string): string {
+  return speaksJson ? toJson({ warning }) : printable(warning, { keepsLines: true });
 }
 
 /** Prints the text of a command's result as it is. */
@@ -60,10 +69,11 @@ export function writeOut(data: string | Uint8Array): Promise<void> {
   });
 }
 
-function print(stream: NodeJS.WriteStream, message: string): void {
+function print(stream: NodeJS.WriteStream, message: string, onEnded?: () => void): void {
   eraseProgress();
   stream.write(`${message}\n`, (error?: NodeJS.ErrnoException | null) => {
     if (error?.code === 'EPIPE') expectError(stream);
+    onEnded?.();
   });
 }
 

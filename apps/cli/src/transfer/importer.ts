@@ -26,8 +26,8 @@ export interface ImportTarget {
 export interface ImportSource {
   readonly groups: AsyncIterable<Iterable<ImportEntry | BadLine>>;
   readonly notes: Notes;
-  /** With it the import goes on after a bad record. Default: the import stops there. */
-  readonly onBadLine?: ((bad: BadLine) => void) | undefined;
+  /** With it the import goes on after a bad record, once the call has ended. Default: the import stops there. */
+  readonly onBadLine?: ((bad: BadLine) => Promise<void>) | undefined;
 }
 
 /** The counts include the earlier files. */
@@ -103,7 +103,7 @@ export class Importer {
         if (bad === undefined) continue;
         if (onBadLine === undefined) throw bad;
         this.#bad += 1;
-        onBadLine(bad);
+        await onBadLine(bad);
       }
     }
   }

@@ -11,7 +11,7 @@ import { counted, intact, showKey } from '../../data/keys.ts';
 import { withKeyspace } from '../../data/open-keyspace.ts';
 import { CommandError, usageError } from '../../terminal/command-error.ts';
 import { withProgress } from '../../terminal/progress.ts';
-import { warn } from '../../terminal/say.ts';
+import { warn, warnAndWait } from '../../terminal/say.ts';
 import { untilStopped } from '../../terminal/until-stopped.ts';
 import { BadLine } from '../../transfer/entries/bad-line.ts';
 import type { ImportEntry } from '../../transfer/entries/import-entry.ts';
@@ -85,9 +85,11 @@ function copy(source: RedisSource, total: number, target: ImportTarget): Promise
           before += page.length;
         }
       }
-      const onBadLine = ({ line, reason }: BadLine): void => {
+      const onBadLine = ({ line, reason }: BadLine): Promise<void> => {
         const key = page[line - before]?.key ?? Buffer.alloc(0);
-        warn(`left out ${key.length === 0 ? '""' : showKey(isUtf8(key) ? key.toString() : key)}: ${reason}`);
+        return warnAndWait(
+          `left out ${key.length === 0 ? '""' : showKey(isUtf8(key) ? key.toString() : key)}: ${reason}`,
+        );
       };
       return importer.run({ groups: groups(), notes: new Notes(), onBadLine }, stopped);
     }),

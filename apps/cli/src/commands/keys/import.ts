@@ -8,7 +8,7 @@ import { counted, intact } from '../../data/keys.ts';
 import { type KeyspaceOptions, withKeyspace } from '../../data/open-keyspace.ts';
 import { CommandError, usageError } from '../../terminal/command-error.ts';
 import { withProgress } from '../../terminal/progress.ts';
-import { warn } from '../../terminal/say.ts';
+import { warn, warnAndWait } from '../../terminal/say.ts';
 import { untilStopped } from '../../terminal/until-stopped.ts';
 import { Importer, type ImportResult, importTimeoutMs } from '../../transfer/importer.ts';
 import { readInputOptions, type TypedInputOptions } from '../../transfer/input-options.ts';
@@ -63,7 +63,8 @@ export async function run(invocation: Invocation<Options>): Promise<Report> {
       lastWins,
     });
     return eachInput(inputs, importer, ({ file, label, notes }, source, stopped) => {
-      const onBadLine = isDryRun || options['keep-going'] ? ({ message }: Error) => warn(label + message) : undefined;
+      const onBadLine =
+        isDryRun || options['keep-going'] ? ({ message }: Error) => warnAndWait(label + message) : undefined;
       const mayLackExpires = notes !== allNotes.at(-1) || allNotes.some(({ found }) => found.has('expires-field'));
       const groups = readEntries(source, { ...reading, fileName: file, mayLackExpires }, notes);
       return importer.run({ groups, notes, onBadLine }, stopped);

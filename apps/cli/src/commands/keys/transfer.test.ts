@@ -9,8 +9,9 @@ import { promisify } from 'node:util';
 import { gzipSync } from 'node:zlib';
 import { connect, fromEnv, Keyspace, KvError } from '@kv/client-sdk';
 import { TestCertificates } from '@kv/node/testing';
-import { afterEach, beforeAll, describe, expect, it, vi } from 'vitest';
+import { afterEach, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { maxWritesInFlight } from '../../data/in-flight.ts';
+import { runCommand } from '../../main.ts';
 import { shell, useCluster } from '../../testing/shell.ts';
 
 const certificates = await TestCertificates.create();
@@ -146,6 +147,20 @@ describe('a file with bad lines', () => {
     expect([code, err]).toEqual([1, `${[...problems, summary].join('\n')}\n`]);
     expect(await keys('all/')).toEqual(written);
   });
+});
+
+it('kv import --keep-going waits for the reader of its messages', async () => {
+  const unread: (() => void)[] = [];
+  let mostUnread = 0;
+  const write = vi.spyOn(process.stderr, 'write').mockImplementation((_, done) => {
+    mostUnread = Math.max(mostUnread, unread.push(done as unknown as () => void));
+    setImmediate(() => unread.shift()?.());
+    return false;
+  });
+  onTestFinished(() => write.mockRestore());
+  const words = ['import', file('all-bad.csv', `id,n\n${'1\n'.repeat(200)}`), '--key', 'id', '--keep-going'];
+  await expect(runCommand(words, 'kv')).rejects.toThrow('without 200 bad records');
+  expect([write.mock.calls.length, mostUnread]).toEqual([200, 1]);
 });
 
 it('imports several files in their order, and names the file in each message', async () => {
