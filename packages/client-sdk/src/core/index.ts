@@ -16,6 +16,7 @@
 export { AtomicChange, type AtomicOptions, type AtomicSetOptions } from './api/atomic-change.ts';
 export type { GetManyOptions } from './api/atomic-read.ts';
 export { bulkLoad } from './api/bulk-load.ts';
+export { deletePrefix, type DeletePrefixOptions } from './api/delete-prefix.ts';
 export type { AtomicResult } from './operations/atomic.ts';
 export { type CloseOptions, connectWith, createClientWith, KvClient } from './api/client.ts';
 export type { ClusterInfo, KeyspaceInfo } from './routing/topology-view.ts';

@@ -1,5 +1,7 @@
 /** The parts that the command and the simulator use. They may change in any release. */
+export { BackdatedWriter } from './api/backdated-writer.ts';
 export { clusterAt } from './api/client.ts';
+export { deleteScanned } from './api/delete-prefix.ts';
 export { PageWriter } from './api/page-writer.ts';
 export { type Ending, type NextStep, RequestOutcome } from './routing/request-outcome.ts';
 export { type Queued, SendQueue } from './routing/send-queue.ts';

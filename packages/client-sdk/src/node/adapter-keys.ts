@@ -4,6 +4,7 @@
  *
  * Earlier releases stored some values at other keys. Such a value is read at its former key, until it is written or deleted.
  */
+import { deleteScanned } from '../core/api/delete-prefix.ts';
 import { type Entry, type Key, type Keyspace, KvError, type ScanEntry } from '../core/index.ts';
 import { wrongType } from '../core/values/option-names.ts';
 import { encodeUtf8 } from '../core/values/utf8.ts';
@@ -92,22 +93,20 @@ export class AdapterKeys {
     }
   }
 
-  /** Deletes the own entries whose keys begin with `base` after the prefix, a page at a time, and hides the other entries. */
+  /** Deletes the own entries whose keys begin with `base` after the prefix, and hides the other entries. */
   async clear(base = ''): Promise<void> {
     const prefix = this.#prefix + base;
-    let cursor: string | undefined;
+    const entries = this.#keyspace.scan({ prefix, values: false, pageSize: 1000 });
+    const owns = this.#owns.bind(this);
     let newest = '';
-    do {
-      const page = await this.#keyspace.scanPage({ prefix, values: false, limit: 1000, cursor });
-      const own: string[] = [];
-      for (const entry of page.entries) {
+    async function* ownEntries(): AsyncGenerator<ScanEntry<undefined>> {
+      for await (const entry of entries) {
         if (typeof entry.key !== 'string') continue;
-        if (this.#owns(entry.key, entry)) own.push(entry.key);
+        if (owns(entry.key, entry)) yield entry;
         else if (entry.version > newest) newest = entry.version;
       }
-      await this.#keyspace.deleteMany(own);
-      ({ cursor } = page);
-    } while (cursor !== undefined);
+    }
+    await deleteScanned(this.#keyspace, ownEntries());
     if (newest === '') return;
     const spare = (): Promise<void> => this.#spare(prefix, newest);
     await (this.#sparing = this.#sparing.then(spare, spare));

@@ -31,6 +31,8 @@ export {
   type ConsistencyLevel,
   createClientWith,
   type DeleteOptions,
+  deletePrefix,
+  type DeletePrefixOptions,
   type EnsuredKeyspace,
   type Entry,
   type GetManyOptions,

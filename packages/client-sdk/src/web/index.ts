@@ -7,6 +7,7 @@ export {
   bulkLoad,
   connectWith,
   createClientWith,
+  deletePrefix,
   Keyspace,
   Keyspaces,
   KvClient,

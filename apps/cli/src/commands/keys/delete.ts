@@ -1,10 +1,11 @@
 /** `kv delete`: deletes a key, or all keys of a prefix or range. */
-import type { ScanBounds, WriteOptions } from '@kv/client-sdk';
+import type { KvError, ScanBounds, ScanEntry, WriteOptions } from '@kv/client-sdk';
+import { deleteScanned } from '@kv/client-sdk/internal';
 import type { Invocation, Report } from '../../command-line/command.ts';
 import { type ConditionOptions, conditionsOf, type LevelOptions, levelsOf } from '../../data/call-options.ts';
 import { checkEmptyMatch } from '../../data/empty-scan.ts';
 import { failureAfter } from '../../data/failures.ts';
-import { InFlight } from '../../data/in-flight.ts';
+import { maxWritesInFlight } from '../../data/in-flight.ts';
 import { counted, type RangeOptions, readBounds, readKey } from '../../data/keys.ts';
 import { type KeyspaceOptions, type OpenKeyspace, withKeyspace } from '../../data/open-keyspace.ts';
 import { reportWrite } from '../../data/receipts.ts';
@@ -74,27 +75,26 @@ interface Deletion {
 }
 
 /** Returns the number of deleted keys. */
-async function deleteAll({ keyspace }: OpenKeyspace, { bounds, levels, total, stopped }: Deletion): Promise<number> {
-  const inFlight = new InFlight();
-  const errors: unknown[] = [];
-  let deleted = 0;
-  await withProgress(async (show) => {
-    const succeed = (): void => show({ text: `${counted((deleted += 1), 'key')} deleted`, fraction: deleted / total });
-    const fail = (error: unknown): void => void errors.push(error);
-    try {
-      for await (const { key, context } of keyspace.scan({ ...bounds, values: false })) {
-        stopped.throwIfAborted();
-        if (errors.length > 0) break;
-        inFlight.start(key, 0, () => keyspace.delete(key, { ...levels, context }).then(succeed, fail));
-        await inFlight.untilRoom();
-      }
-    } catch (error) {
-      fail(error);
+function deleteAll({ keyspace }: OpenKeyspace, { bounds, levels, total, stopped }: Deletion): Promise<number> {
+  async function* entries(): AsyncGenerator<ScanEntry<undefined>> {
+    // The deletions get no signal, so that those in flight end with a known outcome.
+    for await (const entry of keyspace.scan({ ...bounds, values: false })) {
+      stopped.throwIfAborted();
+      yield entry;
     }
-    await inFlight.untilEmpty();
-  });
-  if (errors.length === 0) return deleted;
-  throw failureAfter(errors[0], `deleted ${counted(deleted, 'key')} before that; run it again for the rest`, {
-    deleted,
+  }
+  return withProgress(async (show) => {
+    let deleted = 0;
+    const onDeleted = (count: number): void => {
+      deleted = count;
+      show({ text: `${counted(deleted, 'key')} deleted`, fraction: deleted / total });
+    };
+    try {
+      return await deleteScanned(keyspace, entries(), { options: levels, maxInFlight: maxWritesInFlight, onDeleted });
+    } catch (error) {
+      const { code, cause } = error as KvError;
+      const done = `deleted ${counted(deleted, 'key')} before that; run it again for the rest`;
+      throw failureAfter(code === 'SOME_FAILED' ? cause : error, done, { deleted });
+    }
   });
 }

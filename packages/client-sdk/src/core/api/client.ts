@@ -115,7 +115,7 @@ export class KvClient implements AsyncDisposable {
   }
 }
 
-/** For `PageWriter`. A field of the client would be public, and in every bundle. */
+/** For `PageWriter` and `BackdatedWriter`. A field of the client would be public, and in every bundle. */
 export const clustersOfClients: WeakMap<KvClient, Cluster> = /* @__PURE__ */ new WeakMap();
 
 /**

@@ -1,0 +1,89 @@
+/** Deletes the keys that a scan finds. These are functions and not methods, so that a bundler can leave them out. */
+import { concurrency } from '../operations/batch.ts';
+import type { ScanEntry } from '../operations/scan.ts';
+import { asKvError, KvError } from '../values/errors.ts';
+import { encodePrefix, type Key, keyText, ownKey } from '../values/key.ts';
+import { checkOptions, wrongType } from '../values/option-names.ts';
+import type { ReadOptions, WriteOptions } from '../values/options.ts';
+import type { Keyspace } from './keyspace.ts';
+
+/** They apply to each page of the scan, and to each deletion. */
+export type DeletePrefixOptions = ReadOptions & Omit<WriteOptions, 'context'>;
+
+const prefixOptionNames = ['timeoutMs', 'signal', 'level', 'r', 'w', 'sloppy'];
+
+/**
+ * Deletes all keys that begin with the prefix, with all their siblings, in constant memory. It is not atomic: keys that are
+ * written meanwhile may stay. After an error some keys may be deleted, and it is safe to call it again.
+ * @returns the number of deleted keys
+ * @throws KvError `KEY_EMPTY` for an empty prefix, `SOME_FAILED` if deletions failed, and as `scan`
+ */
+export async function deletePrefix<Value, Input>(
+  keyspace: Keyspace<Value, Input>,
+  prefix: Key,
+  options: DeletePrefixOptions = {},
+): Promise<number> {
+  if (!('deleteMany' in Object(keyspace))) throw wrongType('the first argument must be a keyspace', keyspace);
+  checkOptions(options, prefixOptionNames);
+  if (encodePrefix(prefix).length === 0) {
+    const advice = 'is a variable unset? To delete all keys, drop the keyspace';
+    throw new KvError('KEY_EMPTY', `the prefix must have at least 1 byte, got 0: ${advice}`, { outcome: 'rejected' });
+  }
+  return deleteScanned(keyspace, keyspace.scan({ ...options, prefix: ownKey(prefix), values: false }), { options });
+}
+
+interface Deleting {
+  readonly options?: WriteOptions;
+  readonly maxInFlight?: number;
+  /** Gets the number of keys that are deleted so far. */
+  readonly onDeleted?: (count: number) => void;
+}
+
+/**
+ * Deletes the keys of these entries. It stops at the first failure, and ends only when the deletions in flight have ended.
+ * @returns the number of deleted keys
+ * @throws KvError `SOME_FAILED`, with the `outcomes` of only the failed deletions; or else the error of `entries`
+ */
+export async function deleteScanned(
+  keyspace: Pick<Keyspace, 'delete'>,
+  entries: AsyncIterable<Pick<ScanEntry<unknown>, 'key' | 'context'>>,
+  { options, maxInFlight = concurrency, onDeleted }: Deleting = {},
+): Promise<number> {
+  const failures: { readonly key: Key; readonly error: KvError }[] = [];
+  let [deleted, inFlight] = [0, 0];
+  let wake: (() => void) | undefined;
+  const nextEnd = (): Promise<void> => new Promise((resolve) => (wake = resolve));
+  const deleteOne = async (key: Key, context: string | undefined): Promise<void> => {
+    inFlight += 1;
+    try {
+      await keyspace.delete(key, { ...options, context });
+      deleted += 1;
+      onDeleted?.(deleted);
+    } catch (error) {
+      failures.push({ key, error: asKvError(error) });
+    }
+    inFlight -= 1;
+    wake?.();
+  };
+  try {
+    for await (const { key, context } of entries) {
+      if (failures.length > 0) break;
+      void deleteOne(key, context);
+      if (inFlight === maxInFlight) await nextEnd();
+    }
+  } catch (error) {
+    while (inFlight > 0) await nextEnd();
+    if (failures.length === 0) throw error;
+  }
+  while (inFlight > 0) await nextEnd();
+  const [first] = failures;
+  if (first === undefined) return deleted;
+  const { key, error: cause } = first;
+  const isNothingDone = deleted === 0 && failures.every(({ error }) => error.outcome === 'rejected');
+  throw new KvError('SOME_FAILED', `deleting failed after ${deleted} keys, at key ${keyText(key)}: ${cause.message}`, {
+    outcome: isNothingDone ? 'rejected' : 'unknown',
+    outcomes: failures.map(({ error }) => ({ ok: false, error })),
+    key,
+    cause,
+  });
+}
