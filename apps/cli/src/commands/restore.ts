@@ -5,14 +5,13 @@ import { type Endpoint, findEndpoint } from '../admin/endpoint.ts';
 import { liveFirst } from '../admin/live-nodes.ts';
 import { type BackedUpKeyspace, findBackups } from '../backup/targets/backup-document.ts';
 import { describeScope } from '../backup/copying/backup-report.ts';
-import { chooseSource, type ChosenBackup } from '../backup/restoring/choose-backup.ts';
-import { lossNotAccepted } from '../backup/restoring/data-loss.ts';
+import { chooseKeyspaces, chooseSource, describeChoice } from '../backup/restoring/choose-backup.ts';
 import { hasValues } from '../backup/restoring/live-values.ts';
 import { keysToOpen } from '../backup/targets/encryption.ts';
 import { readStatus } from '../backup/copying/members.ts';
 import { describeResult, restoreBackup } from '../backup/restoring/restore-backup.ts';
 import { isSameSource, readState, type SavedState, stateKeyspaceName } from '../backup/restoring/restore-state.ts';
-import { openTarget, type TargetOptions } from '../backup/targets/open-target.ts';
+import { openTarget } from '../backup/targets/open-target.ts';
 import type { Invocation, Report } from '../command-line/command.ts';
 import { CommandError, usageError } from '../terminal/command-error.ts';
 import { confirm } from '../terminal/confirm.ts';
@@ -20,20 +19,7 @@ import { withProgress } from '../terminal/progress.ts';
 import { warn } from '../terminal/say.ts';
 import { readTime } from '../terminal/times.ts';
 import { untilStopped } from '../terminal/until-stopped.ts';
-
-interface Options extends TargetOptions {
-  readonly 'key-file'?: string;
-  readonly ca?: string;
-  readonly from?: string;
-  readonly name?: string;
-  readonly at?: string;
-  readonly keyspace: readonly string[];
-  readonly as?: string;
-  readonly 'dry-run': boolean;
-  readonly 'ignore-room': boolean;
-  readonly 'accept-data-loss': boolean;
-  readonly yes: boolean;
-}
+import { type Options, runForPrefix } from './restore-prefix.ts';
 
 /** After this time without progress, the user may have forgotten a restore, and expect the newest backup. */
 const forgottenAfterMs = 24 * 60 * 60 * 1000;
@@ -43,6 +29,10 @@ export async function run({ options, usage }: Invocation<Options>): Promise<Repo
   if (as !== undefined) checkNewName(as, options.keyspace);
   if (!options.from) throw usageError(`say where the backup is: write ${usage}`);
   const at = options.at === undefined ? undefined : readTime('at', options.at);
+  if (options.prefix !== undefined) return runForPrefix({ from: options.from, at, prefix: options.prefix }, options);
+  // An unset variable can make `--prefix` vanish, and the whole keyspace would be replaced.
+  if (options.replace || options.encoding !== undefined)
+    throw usageError(`--${options.replace ? 'replace' : 'encoding'} must have a --prefix: add one, or leave it out`);
   const endpoint = findEndpoint(options.ca);
   const target = await openTarget(options.from, options);
   try {
@@ -59,10 +49,7 @@ export async function run({ options, usage }: Invocation<Options>): Promise<Repo
     if (at !== undefined) warn(`the moment to restore is ${source.until} (UTC)`);
     const { doubts = [] } = backup;
     const keys = await keysToOpen(target, backup, options['key-file']);
-    const keyspaces = chooseKeyspaces(backup, options.keyspace);
-    const { inexact } = backup;
-    if (!acceptsLoss && inexact && keyspaces.some(({ name }) => inexact.names.includes(name)))
-      throw lossNotAccepted(inexact.reason);
+    const keyspaces = chooseKeyspaces(backup, options.keyspace, acceptsLoss);
     for (const doubt of doubts) warn(doubt);
     const present = (await to.keyspaces.list()).filter((keyspace) => !isRestoring(keyspace)).map(({ name }) => name);
     checkRoom(present, as === undefined ? keyspaces.map(({ name }) => name) : [as]);
@@ -76,13 +63,11 @@ export async function run({ options, usage }: Invocation<Options>): Promise<Repo
     );
     const left = (await to.keyspaces.list()).filter(isRestoring).map((each) => each.name);
     const hint = `an interrupted kv restore left these keyspaces; resume it, or drop them if it no longer runs: ${left.join(', ')}`;
-    const more = backup.log === undefined ? '' : `, with what was written until ${backup.log.until.toISOString()}`;
-    const restored = `backup ${backup.name}, made ${backup.document.created}${more}`;
     const notes = [...(left.length > 0 ? [hint] : []), ...(isDry ? ['nothing was changed'] : [])];
     const scope = describeScope(backup.document);
     const lines = [
       ...warnings,
-      restored,
+      describeChoice(backup),
       ...scope,
       ...damages,
       ...results.map((each) => describeResult(each, isDry)),
@@ -120,29 +105,6 @@ function checkNewName(name: string, keyspaces: readonly string[]): void {
   if (keyspaces.length !== 1) throw usageError('--as renames one keyspace: name it with --keyspace');
   if (keyspaceNameForm.test(name) && !isRestoring({ name })) return;
   throw usageError(`--as takes up to 64 lowercase letters, digits, dots, - and _, got ${JSON.stringify(name)}`);
-}
-
-/** Returns the named keyspaces, or all if there are no names. @throws CommandError */
-function chooseKeyspaces({ name: backup, document, log }: ChosenBackup, names: readonly string[]): BackedUpKeyspace[] {
-  const { keyspaces, dataCentre, uncovered } = document;
-  const missing = names.find((name) => !keyspaces.some((keyspace) => keyspace.name === name));
-  if (missing !== undefined && uncovered?.includes(missing)) {
-    const found = `backup ${backup} is of ${dataCentre}, which had too few replicas of keyspace ${missing}`;
-    throw new CommandError(
-      `${found}: find another one with kv backup list, and choose it with --name`,
-      'UNKNOWN_KEYSPACE',
-    );
-  }
-  if (missing !== undefined) {
-    const known = keyspaces.map(({ name }) => name).join(', ');
-    const earlier = log === undefined ? '' : ', or an earlier time with --at';
-    throw new CommandError(
-      `the backup has no keyspace ${missing}: choose one of ${known}${earlier}`,
-      'UNKNOWN_KEYSPACE',
-    );
-  }
-  if (names.length > 0) return keyspaces.filter(({ name }) => names.includes(name));
-  return keyspaces.filter((keyspace) => !isRestoring(keyspace));
 }
 
 /**

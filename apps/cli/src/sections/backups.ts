@@ -1,5 +1,5 @@
 import { define, type Section } from '../command-line/command.ts';
-import { ca, flag, list, text, yes } from '../command-line/options.ts';
+import { ca, choice, flag, list, text, yes } from '../command-line/options.ts';
 
 /** `openTarget` judges all URLs, because it knows the way to each provider. */
 const target = (help: string) => ({ ...text('DIR', `${help}: a directory, or s3://BUCKET/FOLDER`), urls: /:/ });
@@ -77,6 +77,7 @@ export const backups: Section = {
       about: [
         'Without --keyspace it restores all keyspaces, and refuses if one of them has values in the cluster.',
         'If it is interrupted, run the same command again to resume it.',
+        'With --prefix it writes into the live keyspace, and only keys that are absent, also those that were deleted on purpose. Writes during the restore stay.',
       ],
       forms: ['--from DIR'],
       options: {
@@ -88,6 +89,9 @@ export const backups: Section = {
           short: 'k',
         },
         as: text('NAME', 'with one --keyspace: restore it under this name, beside the present one'),
+        prefix: text('PREFIX', 'with one --keyspace: restore only the absent keys that begin with this'),
+        replace: flag('with --prefix: also restore the keys that have another value now; it deletes no key'),
+        encoding: choice(['base64url'], 'the prefix is in this encoding, so it can be any bytes'),
         'dry-run': flag('read the backup and say what it would restore, but change nothing'),
         'ignore-room': flag('write even if a node seems to lack disk space, and do not pause for it'),
         'accept-data-loss': flag('restore all else if some values are corrupted or cannot be written'),
@@ -101,6 +105,7 @@ export const backups: Section = {
         ['--from backups', 'write the newest backup to a new cluster'],
         ['--from backups --keyspace users --at 2026-12-31T23:59:00Z', 'take one keyspace back to this time'],
         ['--from backups --keyspace users --as users-old', 'look at old values, and leave the present ones alone'],
+        ['--from backups --keyspace app --prefix tenant/acme/', 'bring back the deleted keys of one tenant'],
       ],
       load: () => import('../commands/restore.ts'),
     }),

@@ -131,6 +131,25 @@ export const data: Section = {
       load: () => import('../commands/keys/list.ts'),
     }),
     define({
+      name: 'usage',
+      summary: 'show keys and bytes by prefix, the largest first',
+      about: [
+        'A prefix ends with / or :, and each key counts for one prefix. The bytes are those of one copy of the values, with all siblings and before compression. It scans all keys.',
+      ],
+      forms: ['[--keyspace NAME] [--prefix PREFIX]'],
+      options: {
+        keyspace,
+        prefix: text('PREFIX', 'count only the keys that begin with this'),
+        depth: textOr('1', 'NUMBER', 'how many separators a listed prefix has at most, after --prefix'),
+        limit: textOr('1000', 'NUMBER', 'list this many prefixes, and add up the others'),
+        ...{ level, encoding, ...cluster },
+      },
+      args: [0, 0],
+      examples: [['--keyspace app --prefix tenant/', 'compare tenant/acme/ with the other tenants']],
+      synonyms: ['du', 'size'],
+      load: () => import('../commands/keys/usage.ts'),
+    }),
+    define({
       name: 'watch',
       summary: 'print a key or a prefix, and then its changes',
       about: [

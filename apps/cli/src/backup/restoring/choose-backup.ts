@@ -1,10 +1,19 @@
-/** Chooses the backup and the moment that `kv restore` restores. */
+/** Chooses the backup, the moment and the keyspaces that `kv restore` restores. */
+import { isRestoring } from '@kv/cluster-node/internal';
 import { CommandError } from '../../terminal/command-error.ts';
-import { type Backup, type BackupDocument, centresIn, findBackups, originOf } from '../targets/backup-document.ts';
+import {
+  type BackedUpKeyspace,
+  type Backup,
+  type BackupDocument,
+  centresIn,
+  findBackups,
+  originOf,
+} from '../targets/backup-document.ts';
 import { type BackupSpan, readSpan } from '../targets/backup-log.ts';
 import { keyspacesAt } from '../following/keyspace-timeline.ts';
 import type { Departure, LogMark } from '../targets/log-index.ts';
 import { areTooFewLeft } from '../copying/members.ts';
+import { lossNotAccepted } from './data-loss.ts';
 import { findHiding } from './hidden-backups.ts';
 import type { RestoreSource } from './restore-state.ts';
 import type { Target } from '../targets/target.ts';
@@ -95,6 +104,46 @@ export async function chooseBackup(target: Target, name: string | undefined, at:
     );
   }
   return { backup, warnings };
+}
+
+/** Returns the named keyspaces, or all if there are no names. @throws CommandError */
+export function chooseKeyspaces(
+  backup: ChosenBackup,
+  names: readonly string[],
+  acceptsLoss: boolean,
+): BackedUpKeyspace[] {
+  const keyspaces = namedKeyspaces(backup, names);
+  const { inexact } = backup;
+  if (!acceptsLoss && inexact && keyspaces.some(({ name }) => inexact.names.includes(name)))
+    throw lossNotAccepted(inexact.reason);
+  return keyspaces;
+}
+
+function namedKeyspaces({ name: backup, document, log }: ChosenBackup, names: readonly string[]): BackedUpKeyspace[] {
+  const { keyspaces, dataCentre, uncovered } = document;
+  const missing = names.find((name) => !keyspaces.some((keyspace) => keyspace.name === name));
+  if (missing !== undefined && uncovered?.includes(missing)) {
+    const found = `backup ${backup} is of ${dataCentre}, which had too few replicas of keyspace ${missing}`;
+    throw new CommandError(
+      `${found}: find another one with kv backup list, and choose it with --name`,
+      'UNKNOWN_KEYSPACE',
+    );
+  }
+  if (missing !== undefined) {
+    const known = keyspaces.map(({ name }) => name).join(', ');
+    const earlier = log === undefined ? '' : ', or an earlier time with --at';
+    throw new CommandError(
+      `the backup has no keyspace ${missing}: choose one of ${known}${earlier}`,
+      'UNKNOWN_KEYSPACE',
+    );
+  }
+  if (names.length > 0) return keyspaces.filter(({ name }) => names.includes(name));
+  return keyspaces.filter((keyspace) => !isRestoring(keyspace));
+}
+
+export function describeChoice({ name, document, log }: ChosenBackup): string {
+  const more = log === undefined ? '' : `, with what was written until ${log.until.toISOString()}`;
+  return `backup ${name}, made ${document.created}${more}`;
 }
 
 function asOf({ name, document, created, index }: BackupSpan, until: Date): ChosenBackup {

@@ -5,7 +5,6 @@ import { ZstdCodec } from '@kv/lsm-storage';
 import type { Endpoint } from '../../admin/endpoint.ts';
 import { CommandError } from '../../terminal/command-error.ts';
 import type { Progress } from '../../terminal/progress.ts';
-import { warn } from '../../terminal/say.ts';
 import type { BackedUpKeyspace } from '../targets/backup-document.ts';
 import type { ChosenBackup } from './choose-backup.ts';
 import type { PrivateKeys } from '../targets/encryption.ts';
@@ -20,7 +19,7 @@ import {
   restoreKeyspace,
 } from './restore-keyspace.ts';
 import { RestoreProgress } from './restore-progress.ts';
-import { bytesByMember, checkDisks, pauseForRoom, roomAt, sizeOf } from './restore-room.ts';
+import { ensureRoom, sizeOf } from './restore-room.ts';
 import { type RestoreSource, RestoreState, type SavedState } from './restore-state.ts';
 import { countValues, type KeyspaceSource } from './restore-writer.ts';
 import type { Target } from '../targets/target.ts';
@@ -68,18 +67,28 @@ interface KeyspacePlan extends KeyspaceCopies {
 }
 
 /** @returns a sentence for each corrupt replica, and the result for each keyspace */
-export async function restoreBackup(
+export function restoreBackup(
   target: Target,
   options: RestoreOptions,
 ): Promise<{ readonly damages: readonly string[]; readonly results: readonly KeyspaceResult[] }> {
-  const { backup, keys, stopped, show } = options;
+  return withCopies(target, options, async (copies) => {
+    const results = await new Restore(copies, options).run();
+    return { damages: copies.damages, results };
+  });
+}
+
+/** Opens the copies of a backup for the time of `work`. */
+export async function withCopies<Result>(
+  target: Target,
+  { backup, keys, stopped, show }: Pick<RestoreOptions, 'backup' | 'keys' | 'stopped' | 'show'>,
+  work: (copies: OpenCopies) => Promise<Result>,
+): Promise<Result> {
   const temporary = await makeTemporaryFolder();
   let copies: OpenCopies | undefined;
   try {
     show({ text: `fetching backup ${backup.name}` });
     copies = await OpenCopies.open(target, backup, { folder: temporary.path, stopped, keys });
-    const results = await new Restore(copies, options).run();
-    return { damages: copies.damages, results };
+    return await work(copies);
   } finally {
     await copies?.close();
     await temporary.remove();
@@ -117,7 +126,8 @@ class Restore {
     const plans = await Promise.all(
       keyspaces.map((keyspace) => this.#plan(this.#copies.withDataCentres(keyspace), cluster)),
     );
-    const awaitRoom = ignoresRoom ? undefined : await this.#checkDiskSpace(plans, cluster.members);
+    const remaining = plans.map(({ replicas, bytes, resumedBytes }) => ({ replicas, bytes: bytes - resumedBytes }));
+    const awaitRoom = ignoresRoom ? undefined : await ensureRoom(remaining, cluster.members, { endpoint, stopped });
     const [mostReplicated] = plans.toSorted((a, b) => b.count - a.count);
     if (mostReplicated === undefined) return;
     const { replicas } = mostReplicated;
@@ -165,20 +175,6 @@ class Restore {
     const resumedFraction = isResumed ? checkpoint.start / partitions : 0;
     const copies = copiesFor(keyspace, cluster, { name: as ?? keyspace.name, keepsSettings });
     return { keyspace, bytes, resumedBytes: resumedFraction * bytes, ...copies };
-  }
-
-  /** @throws CommandError NO_ROOM */
-  async #checkDiskSpace(
-    plans: readonly KeyspacePlan[],
-    members: Status['members'],
-  ): Promise<KeyspaceSource['awaitRoom']> {
-    const { endpoint, stopped } = this.#options;
-    const remaining = plans.map(({ replicas, bytes, resumedBytes }) => ({ replicas, bytes: bytes - resumedBytes }));
-    const needed = bytesByMember(remaining, members);
-    const readRoom = roomAt(endpoint);
-    const warning = checkDisks(needed, await readRoom());
-    if (warning !== undefined) warn(warning);
-    return pauseForRoom([...needed.keys()], readRoom, { stopped, warn });
   }
 
   /** Keeps the state if the same command can resume it. Returns the error with all that the user needs to go on. */

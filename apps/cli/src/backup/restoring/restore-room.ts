@@ -8,6 +8,7 @@ import { askAny } from '../../admin/ask.ts';
 import type { Endpoint } from '../../admin/endpoint.ts';
 import { describeUnchecked } from '../../admin/plan.ts';
 import { CommandError } from '../../terminal/command-error.ts';
+import { warn } from '../../terminal/say.ts';
 import { describeBytes } from '../../terminal/units.ts';
 import type { BackedUpKeyspace } from '../targets/backup-document.ts';
 import { inParallel } from '../targets/in-parallel.ts';
@@ -34,7 +35,20 @@ interface Member {
 const freshMs = 5000;
 const pollMs = 1000;
 
-export function roomAt(endpoint: Endpoint): ReadRoom {
+/** Checks that the members have room for these keyspaces, and returns the function of {@link pauseForRoom}. @throws CommandError NO_ROOM */
+export async function ensureRoom(
+  keyspaces: readonly PlannedKeyspace[],
+  members: readonly Member[],
+  { endpoint, stopped }: { readonly endpoint: Endpoint; readonly stopped: AbortSignal },
+): Promise<(bytes: number) => Promise<void>> {
+  const needed = bytesByMember(keyspaces, members);
+  const readRoom = roomAt(endpoint);
+  const warning = checkDisks(needed, await readRoom());
+  if (warning !== undefined) warn(warning);
+  return pauseForRoom([...needed.keys()], readRoom, { stopped, warn });
+}
+
+function roomAt(endpoint: Endpoint): ReadRoom {
   return async () => {
     const answer = await askAny(endpoint, 'GET', '/v1/cluster/room');
     const { members } = answer as z.output<typeof roomSchema>;
@@ -45,14 +59,17 @@ export function roomAt(endpoint: Endpoint): ReadRoom {
 /**
  * Estimates the size of one copy of a keyspace.
  * @param partitions the number at the founding
+ * @param within bounds of the user's keys
  */
 export async function sizeOf(
   stores: readonly EstimatedStore[],
   { id, mode, replicas }: Pick<BackedUpKeyspace, 'id' | 'mode' | 'replicas'>,
   partitions: number,
+  { gte = new Uint8Array(0), lt }: Partial<KeyRange> = {},
 ): Promise<number> {
   const sizeIn = async (partition: number): Promise<number> => {
-    const range = (mode === 'strong' ? acceptorRange : dataRange)(partition, id);
+    const all = (mode === 'strong' ? acceptorRange : dataRange)(partition, id);
+    const range = { gte: Buffer.concat([all.gte, gte]), lt: lt ? Buffer.concat([all.gte, lt]) : all.lt };
     const sizes = await Promise.all(stores.map((store) => estimate(store, range).catch(unknown)));
     // The mean is too low if an owner is missing. The largest is too low after a split: each member may have only a part.
     return Math.max(...sizes, sum(sizes) / replicas);

@@ -259,9 +259,9 @@ export class RestoreWriter {
 }
 
 /** Yields batches from several buckets in turn, and reads one batch of each ahead. */
-async function* readInterleaved<Batch>(
+export async function* readInterleaved<Batch>(
   readBucket: (bucket: number) => AsyncGenerator<Batch, undefined>,
-  { start, end }: Checkpoint,
+  { start, end }: Pick<Checkpoint, 'start' | 'end'>,
 ): AsyncGenerator<Batch> {
   const readAhead = (bucket: ReturnType<typeof readBucket>) => {
     const batch = bucket.next();

@@ -3,11 +3,12 @@ import { KvError } from '@kv/client-sdk';
 import { tokenCount, tokenOf } from '@kv/hash-ring';
 import type { Invocation } from '../../command-line/command.ts';
 import { type LevelOptions, levelsOf } from '../../data/call-options.ts';
+import { isDatabase } from '../../data/databases.ts';
 import { checkEmptyExport } from '../../data/empty-scan.ts';
 import { exportLine } from '../../data/entry-line.ts';
 import { failureAfter } from '../../data/failures.ts';
 import { counted, type RangeOptions, readBounds } from '../../data/keys.ts';
-import { type KeyspaceOptions, type OpenKeyspace, withKeyspace } from '../../data/open-keyspace.ts';
+import { type KeyspaceOptions, withKeyspace } from '../../data/open-keyspace.ts';
 import { printLines, safeOnTerminal } from '../../data/scan-lines.ts';
 import { withProgress } from '../../terminal/progress.ts';
 import { warn } from '../../terminal/say.ts';
@@ -16,14 +17,13 @@ type Options = KeyspaceOptions & RangeOptions & LevelOptions;
 
 /** The progress bar is computed once for this many keys. */
 const keysPerStep = 64;
-const catalogKey = '~catalog';
 
 export async function run({ options, args: [prefix], kv }: Invocation<Options>): Promise<number> {
   const bounds = readBounds(prefix, options);
   let exported = 0;
   await withKeyspace(options, async (open) => {
     const { keyspace, info } = open;
-    if (await isDatabase(open)) {
+    if (await isDatabase(open).catch(unknown)) {
       const risk = 'An export is no snapshot, so its records and indexes may disagree';
       warn(`keyspace ${info.name} is a database of collections. ${risk}: to copy the database, use ${kv} backup`);
     }
@@ -47,16 +47,8 @@ export async function run({ options, args: [prefix], kv }: Invocation<Options>):
   return 0;
 }
 
-/** A database has a catalog: see docs/formats/collections.md. It asks by a scan, which is the only right that an export needs. */
-async function isDatabase({ keyspace, info }: OpenKeyspace): Promise<boolean> {
-  if (info.mode !== 'strong') return false;
-  try {
-    for await (const { key } of keyspace.scan({ prefix: catalogKey }))
-      if (Buffer.from(key).toString() === catalogKey) return true;
-    return false;
-  } catch (error) {
-    // A token may be limited to another prefix. The export itself reports any other failure.
-    if (error instanceof KvError) return false;
-    throw error;
-  }
+/** A token may be limited to another prefix than the catalog's. The export itself reports any other failure of the client. */
+function unknown(error: unknown): false {
+  if (error instanceof KvError) return false;
+  throw error;
 }

@@ -11,6 +11,7 @@ import {
   decodeTopologyRecord,
   encodeDataKey,
   encodeSiblings,
+  type KeyRange,
   type RegisterValue,
   systemKey,
   type TopologyKeyspace,
@@ -80,8 +81,12 @@ export interface StoredEntry {
 export interface BucketReader {
   /** The number of buckets. */
   readonly buckets: number;
-  /** Yields the keys that have values, in batches that may be empty. @throws StorageError for corruption */
-  read(bucket: number): AsyncGenerator<StoredEntry[], undefined>;
+  /**
+   * Yields the keys that have values, in batches that may be empty.
+   * @param within bounds of the user's keys. Default: all keys of the bucket.
+   * @throws StorageError for corruption
+   */
+  read(bucket: number, within?: Partial<KeyRange>): AsyncGenerator<StoredEntry[], undefined>;
   /** Decompresses a value. @throws TypeError for an unknown codec */
   unpack(content: PackedContent): WrittenValue;
 }
@@ -107,7 +112,7 @@ export async function openBucketReader(given: StoredKeyspace): Promise<BucketRea
   const from = { ...given, stores, partitions: storedBuckets(stores) ?? given.partitions };
   return {
     buckets: from.partitions,
-    read: (bucket) => readBucket(from, bucket),
+    read: (bucket, within = {}) => readBucket(from, bucket, within),
     unpack({ contentType, deadline, codec, rawLength, value: bytes }) {
       return { contentType, value: unpackValue({ codec, rawLength, bytes }, from.codec), deadline };
     },
@@ -115,7 +120,11 @@ export async function openBucketReader(given: StoredKeyspace): Promise<BucketRea
 }
 
 /** It merges the keys and versions of all stores. Then it reads each winning value from the first store that has it. */
-async function* readBucket(from: StoredKeyspace, bucket: number): AsyncGenerator<StoredEntry[], undefined> {
+async function* readBucket(
+  from: StoredKeyspace,
+  bucket: number,
+  within: Partial<KeyRange>,
+): AsyncGenerator<StoredEntry[], undefined> {
   const isPlain = kindOf(from.keyspace) === 'plain';
   let batch = { keys: [] as RecordsOfKey[], wanted: [] as FoundRecord[], bytes: 0 };
   const readBatch = async (): Promise<StoredEntry[]> => {
@@ -125,7 +134,7 @@ async function* readBucket(from: StoredKeyspace, bucket: number): AsyncGenerator
     const entries = await Promise.all(keys.map((versions) => readEntry(from, bucket, versions, scanned)));
     return entries.filter(({ values }) => values.length > 0);
   };
-  for await (const merged of batchesByKey(from, bucket, { values: false })) {
+  for await (const merged of batchesByKey(from, bucket, { within, values: false })) {
     for (const versions of merged) {
       const newest = isPlain ? newestOf(versions.records, versionedRecords) : undefined;
       if (newest === undefined) batch.bytes += unknownBytes;

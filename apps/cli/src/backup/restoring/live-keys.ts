@@ -1,0 +1,145 @@
+/**
+ * Writes single keys of a backup into a keyspace that applications use. It reads each key first, and leaves the key alone if somebody has
+ * written or deleted it since the restore began. A write that arrives after that read stays too:
+ *
+ * - strong: the restored value has the condition that the key is unchanged.
+ * - siblings: the restored values replace only the siblings that were read.
+ * - last-write-wins: the restored value has a version from before the restore began.
+ */
+import type { Entry, Keyspace, KeyspaceInfo, KvClient, KvError, SetOptions, Sibling } from '@kv/client-sdk';
+import { BackdatedWriter } from '@kv/client-sdk/internal';
+import type { BucketReader } from '@kv/cluster-node/internal';
+import { compareVersions, parseVersion, type Version } from '@kv/quorum';
+import { CommandError } from '../../terminal/command-error.ts';
+
+export type RestoredValue = ReturnType<BucketReader['unpack']>;
+
+/**
+ * - `present`: the key keeps its value. With `replaces`, that value equals the backup's.
+ * - `changed`: somebody has written or deleted the key since the restore began.
+ */
+export type KeyOutcome = 'restored' | 'replaced' | 'present' | 'changed' | 'expired';
+
+export interface LiveKeysOptions {
+  /** True if keys that have another value get that of the backup. */
+  readonly replaces: boolean;
+  readonly isDry: boolean;
+}
+
+/** Some siblings of a key were written, or may be. A second restore would find the key present, and skip it. */
+export class IncompleteKey extends Error {
+  declare readonly cause: KvError;
+}
+
+/**
+ * How far the clocks of other writers may be behind. Higher: more of their writes in flight win. Lower: `kv restore --at` is exact
+ * until closer to this restore, because it goes by versions.
+ */
+const clockMarginMs = 1000;
+
+export class LiveKeys {
+  readonly #keyspace: Keyspace<Uint8Array>;
+  readonly #info: KeyspaceInfo;
+  readonly #backdated: BackdatedWriter;
+  readonly #options: LiveKeysOptions;
+  readonly #began: Version;
+
+  /** The restore begins with this call. */
+  constructor(client: KvClient, info: KeyspaceInfo, options: LiveKeysOptions) {
+    // `getEntry` must not fail for a key with several siblings.
+    this.#keyspace = client.keyspace<Uint8Array>(info.name, { raw: true, resolve: ([first]) => first as Uint8Array });
+    this.#info = info;
+    this.#backdated = new BackdatedWriter(client, info.name);
+    this.#options = options;
+    this.#began = this.#backdated.now();
+  }
+
+  /** @param stored the value of the key in the backup, or all its siblings @throws KvError, CommandError, IncompleteKey */
+  async restore(key: Uint8Array, stored: readonly RestoredValue[]): Promise<KeyOutcome> {
+    const { replaces, isDry } = this.#options;
+    const nowMs = this.#backdated.now().ms;
+    const values = stored.filter(({ deadline = Infinity }) => deadline > nowMs);
+    if (values.length === 0) return 'expired';
+    const entry = await this.#read(key);
+    if (entry.found && !replaces) return 'present';
+    const { siblings, context } =
+      entry.found && this.#info.conflict === 'siblings'
+        ? await this.#keyspace.getSiblings(key, { level: 'quorum' })
+        : { siblings: entry.found ? [entry] : [], context: undefined };
+    if (areEqual(siblings, values)) return 'present';
+    // The siblings are gone if the key was deleted between the two reads.
+    if ((entry.found && siblings.length === 0) || [entry, ...siblings].some((each) => this.#isLater(each.version)))
+      return 'changed';
+    if (!isDry && !(await this.#write(key, values, entry, context))) return 'changed';
+    return entry.found ? 'replaced' : 'restored';
+  }
+
+  #isLater(version: string | undefined): boolean {
+    return version !== undefined && compareVersions(parseVersion(version), this.#began) > 0;
+  }
+
+  async #read(key: Uint8Array): Promise<Entry<Uint8Array>> {
+    const { mode, conflict } = this.#info;
+    if (mode === 'strong') return this.#keyspace.getEntry(key);
+    if (conflict === 'siblings') return this.#keyspace.getEntry(key, { level: 'quorum' });
+    // An acknowledged write may be on one replica only, and the restored value would win over it.
+    return this.#keyspace.getEntry(key, { level: 'all', sloppy: false }).catch((cause: KvError) => {
+      if (cause.code !== 'TOO_FEW_REPLICAS') throw cause;
+      const rule = 'all replicas must be up to restore a prefix where the last write wins';
+      throw new CommandError(`${rule}: ${cause.message}`, cause.code, { cause });
+    });
+  }
+
+  /** Returns false if another write has won. */
+  async #write(
+    key: Uint8Array,
+    values: readonly RestoredValue[],
+    { version }: Entry<Uint8Array>,
+    context: string | undefined,
+  ): Promise<boolean> {
+    if (this.#info.conflict === 'siblings') return this.#writeSiblings(key, values, context);
+    const only = values[0] as RestoredValue;
+    if (this.#info.mode === 'strong') {
+      return this.#keyspace.set(key, only.value, { ...optionsFor(only), ifMatch: version }).then(
+        () => true,
+        (error: KvError) => (error.code === 'CONFLICT' ? false : Promise.reject(error)),
+      );
+    }
+    const earliest = { ...this.#began, ms: this.#began.ms - clockMarginMs };
+    const read = version === undefined ? earliest : parseVersion(version);
+    const above = read.ms > earliest.ms ? read : earliest;
+    const value = { contentType: only.contentType, bytes: only.value };
+    const { outcome } = await this.#backdated.setAbove(key, value, above, { ...optionsFor(only), level: 'quorum' });
+    return outcome === 'applied';
+  }
+
+  async #writeSiblings(key: Uint8Array, values: readonly RestoredValue[], context: string | undefined): Promise<true> {
+    for (const [index, each] of values.entries()) {
+      await this.#keyspace
+        .set(key, each.value, { ...optionsFor(each), context, level: 'quorum' })
+        .catch((cause: KvError) => {
+          const isSplit = values.length > 1 && (index > 0 || cause.outcome !== 'rejected');
+          throw isSplit ? new IncompleteKey(cause.message, { cause }) : cause;
+        });
+    }
+    return true;
+  }
+}
+
+function optionsFor({ contentType, deadline: expiresAt }: RestoredValue): SetOptions {
+  // Without a deadline, 0 overrides the time to live of the keyspace.
+  return { contentType, expiresAt, ttlMs: expiresAt === undefined ? 0 : undefined };
+}
+
+function areEqual(live: readonly Sibling<Uint8Array>[], stored: readonly RestoredValue[]): boolean {
+  const unmatched = [...live];
+  for (const { value, contentType, deadline } of stored) {
+    const index = unmatched.findIndex(
+      (each) =>
+        each.contentType === contentType && each.expiresAt === deadline && Buffer.compare(each.value, value) === 0,
+    );
+    if (index < 0) return false;
+    unmatched.splice(index, 1);
+  }
+  return unmatched.length === 0;
+}

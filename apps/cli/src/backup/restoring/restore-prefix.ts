@@ -1,0 +1,89 @@
+/** Opens a backup, checks that the keys with a prefix can go into the live keyspace, and restores them. */
+import type { KeyspaceInfo, KvClient } from '@kv/client-sdk';
+import { type BucketReader, openBucketReader } from '@kv/cluster-node/internal';
+import { equalPartitionOf, tokenOf } from '@kv/hash-ring';
+import { ZstdCodec } from '@kv/lsm-storage';
+import type { KeyRange } from '@kv/wire';
+import { keyAfterPrefix } from '@kv/wire/internal';
+import { catalogKey, isDatabase } from '../../data/databases.ts';
+import { counted } from '../../data/keys.ts';
+import { CommandError } from '../../terminal/command-error.ts';
+import { readStatus } from '../copying/members.ts';
+import type { BackedUpKeyspace } from '../targets/backup-document.ts';
+import type { Target } from '../targets/target.ts';
+import type { LiveKeys } from './live-keys.ts';
+import type { OpenCopies } from './open-copies.ts';
+import { type PrefixResult, type PrefixSource, writePrefix } from './prefix-writer.ts';
+import { type RestoreOptions, withCopies } from './restore-backup.ts';
+import { RestoreProgress } from './restore-progress.ts';
+import { ensureRoom, sizeOf } from './restore-room.ts';
+
+type SharedOptions = 'endpoint' | 'backup' | 'keys' | 'acceptsLoss' | 'isDry' | 'ignoresRoom' | 'stopped' | 'show';
+
+export interface PrefixOptions extends Pick<RestoreOptions, SharedOptions> {
+  /** As the backup has it. */
+  readonly keyspace: BackedUpKeyspace;
+  readonly prefix: Uint8Array;
+  readonly to: LiveKeys;
+}
+
+/** @throws CommandError NOT_SUPPORTED if the live keyspace cannot take single keys of this keyspace of the backup */
+export async function checkDestination(client: KvClient, live: KeyspaceInfo, stored: BackedUpKeyspace): Promise<void> {
+  const { name } = live;
+  if (stored.conflict === 'siblings' && live.conflict !== 'siblings')
+    throw unsupported(name, 'must keep siblings, as it did in the backup');
+  if (await isDatabase({ keyspace: client.keyspace(name, { raw: true }), info: live })) throw databaseRefused(name);
+}
+
+/** @returns also a sentence for each corrupt replica @throws CommandError, before anything is written */
+export function restorePrefix(
+  target: Target,
+  options: PrefixOptions,
+): Promise<PrefixResult & { readonly damages: readonly string[] }> {
+  const { backup, keyspace, prefix, to, acceptsLoss, stopped, show } = options;
+  const end = keyAfterPrefix(prefix);
+  const within = { gte: prefix, ...(end && { lt: end }) };
+  return withCopies(target, options, async (copies) => {
+    const { partitions, created } = backup.document;
+    // The reader keeps the values that have expired since the restored moment, so that they can be counted.
+    const nowMs = backup.log?.until.getTime() ?? Date.parse(created);
+    const stored = { ...copies.copiesOf(keyspace, acceptsLoss), keyspace, partitions, nowMs };
+    const reader = await openBucketReader({ ...stored, codec: new ZstdCodec() });
+    if (keyspace.mode === 'strong' && (await hasCatalog(reader))) throw databaseRefused(keyspace.name);
+    const awaitRoom = await checkDiskSpace(copies, within, options);
+    const progress = new RestoreProgress(1, 0, show);
+    const onProgress = (keys: number, fraction: number): void => progress.update(counted(keys, 'key'), fraction);
+    const result = await writePrefix({ reader, within, stopped, awaitRoom, acceptsLoss, onProgress }, to);
+    return { ...result, damages: copies.damages };
+  });
+}
+
+async function checkDiskSpace(
+  copies: OpenCopies,
+  within: Partial<KeyRange>,
+  { endpoint, backup, keyspace, ignoresRoom, isDry, stopped }: PrefixOptions,
+): Promise<PrefixSource['awaitRoom']> {
+  if (ignoresRoom) return undefined;
+  const { members, keyspaces } = await readStatus(endpoint);
+  const { dataCentres, replicas } = keyspaces.find(({ name }) => name === keyspace.name) ?? keyspace;
+  const bytes = await sizeOf(copies.stores, keyspace, backup.document.partitions, within);
+  const awaitRoom = await ensureRoom([{ replicas: dataCentres ?? replicas, bytes }], members, { endpoint, stopped });
+  return isDry ? undefined : awaitRoom;
+}
+
+async function hasCatalog(reader: BucketReader): Promise<boolean> {
+  const key = Buffer.from(catalogKey);
+  const bucket = equalPartitionOf(tokenOf(key), reader.buckets);
+  for await (const entries of reader.read(bucket, { gte: key, lt: Uint8Array.of(...key, 0) }))
+    if (entries.length > 0) return true;
+  return false;
+}
+
+function databaseRefused(name: string): CommandError {
+  return unsupported(name, 'must not be a database of collections, whose indexes lie outside the prefix');
+}
+
+function unsupported(name: string, rule: string): CommandError {
+  const remedy = `write --as ${name}-old instead, and copy the records from that keyspace`;
+  return new CommandError(`for --prefix, keyspace ${name} ${rule}: ${remedy}`, 'NOT_SUPPORTED');
+}
