@@ -1,4 +1,7 @@
-/** The slips that JSON, the environment and plain JavaScript invite. Each gives the true answer or a `QuorumError`. */
+/**
+ * Tests typical mistakes with JSON, environment variables and plain JavaScript. Each must give the correct result or a
+ * `QuorumError`.
+ */
 import { describe, expect, it } from 'vitest';
 import * as quorum from './index.ts';
 import { formatVersion, HybridLogicalClock, ReadOperation, type ReplicaPlan, Voters, WriteOperation } from './index.ts';
@@ -40,11 +43,11 @@ function proposing(change: unknown = () => ({ next: 1, result: 1 })): quorum.Reg
 
 const refusal = (code: string): Error => expect.objectContaining({ name: 'QuorumError', code }) as Error;
 
-describe('a read gives the true answer', () => {
+describe('ReadOperation returns the correct result', () => {
   it.each([
-    ['if down names servers that are no owners', { down: ['x', 'y'] }, 'new'],
-    ['if down names an owner twice', { down: ['a', 'a'] }, 'new'],
-    ['if needed is the text of a number', { needed: '2' }, 'new'],
+    ['if `down` names servers that are not owners', { down: ['x', 'y'] }, 'new'],
+    ['if `down` names an owner twice', { down: ['a', 'a'] }, 'new'],
+    ['if `needed` is a numeric string', { needed: '2' }, 'new'],
     ['if it needs more answers than there are owners', { needed: 4 }, 'unavailable'],
     ['if its only fallback is an owner', { down: ['b', 'c'], sloppy: true, fallbacks: ['a'] }, 'unavailable'],
     ['if a fallback is named twice', { down: ['a', 'b', 'c'], sloppy: true, fallbacks: ['d', 'd'] }, 'unavailable'],
@@ -52,7 +55,7 @@ describe('a read gives the true answer', () => {
     expect(read(changes)).toBe(answer);
   });
 
-  it('if the numbers of versions are text, as in a hash of Redis', () => {
+  it('if the fields of a version are numeric strings, as in a Redis hash', () => {
     expect(read({}, (held) => ({ ...held, ms: String(held.ms), counter: '0' }))).toBe('new');
   });
 
@@ -107,7 +110,7 @@ describe.each([
     expect(call).toThrow(refusal('INVALID_VERSION'));
   });
 
-  it('is no version', () => {
+  it('makes isVersion() return false', () => {
     expect(quorum.isVersion(wrong)).toBe(false);
   });
 });
@@ -116,21 +119,25 @@ it.each<[string, string, () => unknown]>([
   ['a tally that needs NaN', 'INVALID_QUORUM', () => new quorum.Tally(['a'], NaN)],
   ['a tally that needs null', 'INVALID_QUORUM', () => new quorum.Tally(['a'], slip(null))],
   ['the majority of NaN', 'INVALID_QUORUM', () => quorum.majority(NaN)],
-  ['all of no replicas', 'INVALID_QUORUM', () => quorum.answersNeeded({ name: 'w', level: 'all' }, 0)],
+  ['the level all with zero replicas', 'INVALID_QUORUM', () => quorum.answersNeeded({ name: 'w', level: 'all' }, 0)],
   ['voters without a list', 'INVALID_QUORUM', () => new Voters(slip('a'), slip('b'))],
   ['a version beyond 48 bits', 'INVALID_VERSION', () => formatVersion(version(2 ** 48))],
-  ['a floor as text', 'INVALID_VERSION', () => new HybridLogicalClock(text)],
-  ['merging text', 'INVALID_VERSION', () => new HybridLogicalClock().merge(text)],
-  ['merging a counter as text', 'INVALID_VERSION', () => new HybridLogicalClock().merge({ ms: 1, counter: slip('1') })],
+  ['a string as the floor of a clock', 'INVALID_VERSION', () => new HybridLogicalClock(text)],
+  ['merging a string into a clock', 'INVALID_VERSION', () => new HybridLogicalClock().merge(text)],
+  [
+    'merging a stamp whose counter is a string',
+    'INVALID_VERSION',
+    () => new HybridLogicalClock().merge({ ms: 1, counter: slip('1') }),
+  ],
   ['ballots as text', 'INVALID_VERSION', () => quorum.compareBallots(slip('1.p'), slip('2.p'))],
   [
     'a view without a ballot',
     'INVALID_VERSION',
     () => new quorum.RegisterRead(voters).receive('a', { accepted: slip({}) }),
   ],
-  ['a stamp without the time', 'INVALID_ARGUMENT', () => new HybridLogicalClock().issue(slip(undefined))],
-  ['a deadline that is no number', 'INVALID_ARGUMENT', () => read({}, (held) => ({ ...held, deadline: 'soon' }))],
-  ['a reply as JSON', 'INVALID_ARGUMENT', () => new ReadOperation(plan, 0).receive('a', slip('{}'), 0)],
+  ['issue() without the wall time', 'INVALID_ARGUMENT', () => new HybridLogicalClock().issue(slip(undefined))],
+  ['a deadline that is not a number', 'INVALID_ARGUMENT', () => read({}, (held) => ({ ...held, deadline: 'soon' }))],
+  ['a reply as unparsed JSON', 'INVALID_ARGUMENT', () => new ReadOperation(plan, 0).receive('a', slip('{}'), 0)],
   [
     'a reply that is not awaited',
     'INVALID_ARGUMENT',
@@ -141,7 +148,7 @@ it.each<[string, string, () => unknown]>([
     'INVALID_ARGUMENT',
     () => new quorum.SiblingRead(plan, 0, (set) => set).receive('a', slip({ content: 1 }), 0),
   ],
-  ['an acceptor as JSON', 'INVALID_ARGUMENT', () => quorum.accept(slip('{}'), ballot, 1)],
+  ['an acceptor state as unparsed JSON', 'INVALID_ARGUMENT', () => quorum.accept(slip('{}'), ballot, 1)],
   [
     'no proposer',
     'INVALID_ARGUMENT',
@@ -159,12 +166,15 @@ it.each<[string, string, () => unknown]>([
   expect(call).toThrow(refusal(code));
 });
 
-it.each([-1, -Infinity])('%d may stand for a ballot, a version or a stamp before all others', (lowest) => {
-  expect(quorum.compareBallots({ counter: lowest, proposer: 'p' }, ballot)).toBeLessThan(0);
-  expect(read({}, (held) => (held.ms === 1 ? { ...held, ms: lowest } : held))).toBe('new');
-  expect(quorum.compareVersions(version(lowest), version(lowest))).toBe(0);
-  expect(new HybridLogicalClock({ ms: lowest, counter: 0 }).issue(5)).toEqual({ ms: 5, counter: 0 });
-});
+it.each([-1, -Infinity])(
+  '%d is accepted in a ballot, a version or a stamp, and sorts before all normal values',
+  (lowest) => {
+    expect(quorum.compareBallots({ counter: lowest, proposer: 'p' }, ballot)).toBeLessThan(0);
+    expect(read({}, (held) => (held.ms === 1 ? { ...held, ms: lowest } : held))).toBe('new');
+    expect(quorum.compareVersions(version(lowest), version(lowest))).toBe(0);
+    expect(new HybridLogicalClock({ ms: lowest, counter: 0 }).issue(5)).toEqual({ ms: 5, counter: 0 });
+  },
+);
 
 it('versions with equal milliseconds as BigInt, as a database returns them, are ordered by their counters', () => {
   const counted = (counter: bigint): never => slip({ ...version(1), ms: 1n, counter });

@@ -22,13 +22,13 @@ export function checkNumber(name: string, given: number): void {
   if (Number.isNaN(Number(given))) throw invalid('INVALID_ARGUMENT', `${name} must be a number`, given);
 }
 
-/** Text and promises have none of the fields of a reply, so they would count as a replica that holds nothing. */
+/** Rejects strings and promises. They lack the fields of a reply, so they would pass for the reply of an empty replica. */
 export function checkReply(reply: object, name = 'a reply'): void {
   if (typeof reply === 'object' && reply !== null && !('then' in reply)) return;
   throw invalid('INVALID_ARGUMENT', `${name} must be an object, parsed and awaited`, reply);
 }
 
-/** Shows no content of texts and objects, which may be stored values. */
+/** Describes an argument without showing the content of strings and objects, because they may be stored values. */
 function describe(given: unknown): string {
   if (typeof given === 'string') return given === '' ? 'empty text' : 'text';
   if (typeof given === 'function') return 'a function';

@@ -19,7 +19,7 @@ describe('Tally', () => {
     expect(tally.outcome).toBe('pending');
   });
 
-  it('counts a server once that is named twice among the candidates', () => {
+  it('counts a server once even if the candidates list it twice', () => {
     const tally = new Tally(['a', 'a'], 2);
     tally.acknowledge('a');
     expect(tally.outcome).toBe('unreachable');
@@ -34,7 +34,7 @@ describe('Tally', () => {
     expect(tally.outcome).toBe('unreachable');
   });
 
-  it('keeps what is durable: a failure after an acknowledgement changes nothing', () => {
+  it('ignores a failure that follows an acknowledgement', () => {
     const tally = new Tally(['a'], 1);
     tally.acknowledge('a');
     tally.fail('a');
@@ -42,7 +42,7 @@ describe('Tally', () => {
     expect(tally.has('a')).toBe(true);
   });
 
-  it('takes back a failure when the server answers after all', () => {
+  it('cancels a failure if the server acknowledges later', () => {
     const tally = new Tally(['a', 'b'], 2);
     tally.fail('a');
     expect(tally.outcome).toBe('unreachable');
@@ -52,7 +52,7 @@ describe('Tally', () => {
     expect(tally.outcome).toBe('met');
   });
 
-  it('knows only its candidates', () => {
+  it('ignores servers that are not candidates', () => {
     const tally = new Tally(['a', 'b'], 2);
     tally.acknowledge('x');
     tally.fail('y');
@@ -62,7 +62,7 @@ describe('Tally', () => {
     expect(tally.outcome).toBe('pending');
   });
 
-  it('agrees with sets of servers under any events in any order', () => {
+  it('matches a simple model for random sequences of acknowledgements and failures', () => {
     const servers = ['a', 'b', 'c', 'd', 'e', 'f', 'g'];
     const events = fc.array(fc.tuple(fc.constantFrom(...servers, 'stranger'), fc.boolean()), { maxLength: 30 });
     fc.assert(

@@ -14,7 +14,7 @@ export class Tally {
 
   /** @param candidates the distinct servers whose answers count; a quorum needs `needed` of them. */
   constructor(candidates: Iterable<string>, needed: number) {
-    // A tally of the other servers needs none of them if the caller's own answers are the quorum, or more.
+    // `needed` may be zero or negative: a caller that tallies only the other servers may already have a quorum of its own answers.
     if (!(typeof needed === 'number' && needed < 1)) checkAtLeast('needed', needed, 1, 'INVALID_QUORUM');
     if (typeof candidates !== 'object')
       throw invalid('INVALID_QUORUM', 'candidates must be a list of names', candidates);

@@ -66,7 +66,7 @@ describe('replicate', () => {
   });
 
   it.each([new Counter(), new WeakMap()])(
-    'set() refuses %o, which it cannot copy, unless it is frozen',
+    'set() rejects the uncopyable object %o, unless the object is frozen',
     async (hidden) => {
       const keys = inMemory<object[]>();
       const refusal = { code: 'INVALID_ARGUMENT', message: expect.stringContaining(hidden.constructor.name) as string };

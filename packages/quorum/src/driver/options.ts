@@ -15,7 +15,7 @@ export interface ReplicateOptions<Value> {
   readonly r?: number | undefined;
   /** How many stores must confirm a write. Default: a majority of `n`. */
   readonly w?: number | undefined;
-  /** The time for each call, in milliseconds. Default 5000. */
+  /** The timeout of each call, in milliseconds. Default 5000. */
   readonly timeoutMs?: number | undefined;
 }
 
@@ -28,7 +28,7 @@ export interface Settings<Value> {
 }
 
 const optionNames = ['stores', 'n', 'ownersOf', 'r', 'w', 'timeoutMs'];
-/** Timers fire at once if they are set for longer. */
+/** The longest delay of `setTimeout`. A timer with a longer delay fires at once. */
 const maxTimeoutMs = 2 ** 31 - 1;
 
 /** @throws QuorumError INVALID_ARGUMENT, INVALID_QUORUM */

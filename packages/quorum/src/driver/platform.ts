@@ -10,7 +10,7 @@ declare function clearTimeout(timer: unknown): void;
 /** All drivers of a process share the clock, so their writes are ordered as their calls are, even within a millisecond. */
 export const clock: HybridLogicalClock = new HybridLogicalClock();
 
-/** Drawn at the first write, because some edge runtimes give no randomness while a module loads. */
+/** This process's random id. It is generated at the first write, because some edge runtimes have no randomness while a module loads. */
 let actor: string | undefined;
 
 export function nextVersion(): Version {

@@ -34,7 +34,7 @@ export type ReplicaStore<Value> = {
 
 export interface Fetched<Value> {
   readonly version: Version;
-  /** The whole record, because a read needs a value to repair with for a tombstone too. */
+  /** The whole record, not only its value, because read repair must be able to copy a tombstone too. */
   readonly value: StoredRecord<Value>;
 }
 
@@ -43,7 +43,7 @@ type SettingStore<Value> = Extract<ReplicaStore<Value>, { set: unknown }>;
 /** The queue of each key with a write in progress. Drivers that share a store share its queues. */
 const queues = new WeakMap<object, Map<string, unknown>>();
 
-/** Fails if the store does, or if it returns something that is no record. */
+/** Reads the record of a key. Rejects if the store fails, or returns something other than a record. */
 export async function fetchRecord<Value>(store: ReplicaStore<Value>, key: string): Promise<Fetched<Value> | undefined> {
   const record = await store.get(key);
   if (record === undefined || record === null) return undefined;
@@ -69,10 +69,10 @@ export async function storeRecord<Value>(
   return parseVersion(await queueOf(store, key).add(record, writer));
 }
 
-/** The year 6429. A version near the end of the range would leave the clock no higher one, for any key. */
+/** The year 6429. A stored version near the end of the range would exhaust the shared clock, and so block writes of every key. */
 const maxBelievedMs = 2 ** 47;
 
-/** Later writes of this process get higher versions than any that it has seen. */
+/** Parses a stored version and merges it into the clock, so that later writes of this process get higher versions. */
 function seen(text: string): Version {
   const version = parseVersion(text);
   if (version.ms > maxBelievedMs) throw new QuorumError('STAMP_TOO_FAR_AHEAD', `no clock gave the version ${text}`);
@@ -87,7 +87,7 @@ function queueOf<Value>(store: SettingStore<Value>, key: string): WriteQueue<Sto
   const byKey = queues.get(store) ?? new Map<string, unknown>();
   queues.set(store, byKey);
   const set = async (record: StoredRecord<Value>): Promise<void> => {
-    // Keyv, for one, reports a failure in this way.
+    // Some stores, such as Keyv, report a failure by returning false.
     if ((await store.set(key, record)) === false) throw new Error('set returned false');
   };
   const storeNewest = async (record: StoredRecord<Value>, onWrite: () => void): Promise<string> => {

@@ -37,20 +37,23 @@ const idle = (): Promise<void> => new Promise((resolve) => setImmediate(resolve)
 
 afterEach(() => void vi.useRealTimers());
 
-describe.each(['a', 'b', 'c'] as const)('with the store %s out of order', (name) => {
-  it.each(['fails', 'hangs'] as const)('all calls succeed at once if it %s, and leave no timer', async (fault) => {
-    vi.useFakeTimers();
-    const { keys, [name]: store } = threeStores();
-    store.reads = store.writes = fault;
-    expect(await keys.get('key')).toBeUndefined();
-    expect(await keys.set('key', 'value')).toMatchObject({ outcome: 'applied', receipt: { got: 2, needed: 2 } });
-    expect(await keys.get('key')).toBe('value');
-    await keys.delete('key');
-    expect(await keys.get('key')).toBeUndefined();
-    expect(vi.getTimerCount()).toBe(0);
-  });
+describe.each(['a', 'b', 'c'] as const)('replicate() with a faulty store %s', (name) => {
+  it.each(['fails', 'hangs'] as const)(
+    'all calls succeed at once if the store %s, and leave no timer',
+    async (fault) => {
+      vi.useFakeTimers();
+      const { keys, [name]: store } = threeStores();
+      store.reads = store.writes = fault;
+      expect(await keys.get('key')).toBeUndefined();
+      expect(await keys.set('key', 'value')).toMatchObject({ outcome: 'applied', receipt: { got: 2, needed: 2 } });
+      expect(await keys.get('key')).toBe('value');
+      await keys.delete('key');
+      expect(await keys.get('key')).toBeUndefined();
+      expect(vi.getTimerCount()).toBe(0);
+    },
+  );
 
-  it.each(['new', undefined])('a read repairs it after it has missed the change to %s', async (value) => {
+  it.each(['new', undefined])('get() repairs the store after the store missed the change to %s', async (value) => {
     const { keys, a, b, c, [name]: store } = threeStores();
     await keys.set('key', 'old');
     await idle();
@@ -76,7 +79,7 @@ describe('a call without a quorum', () => {
     await expect(keys.set('key', 'value')).rejects.toMatchObject({ code: 'WRITE_UNKNOWN' });
   });
 
-  it('says what each store did', async () => {
+  it('reports the answer of each store in the error message', async () => {
     const { keys, a, b } = threeStores();
     a.writes = b.writes = 'fails';
     await expect(keys.set('key', 'value')).rejects.toThrow(
@@ -84,7 +87,7 @@ describe('a call without a quorum', () => {
     );
   });
 
-  it('ends at its timeout', async () => {
+  it('fails after timeoutMs', async () => {
     vi.useFakeTimers();
     const { keys, a, b } = threeStores({ timeoutMs: 100 });
     a.reads = b.reads = 'hangs';
@@ -97,7 +100,7 @@ describe('a call without a quorum', () => {
     expect(codes).toEqual(['READ_FAILED', 'WRITE_UNKNOWN']);
   });
 
-  it('returns no value that a later read could miss', async () => {
+  it('get() fails instead of returning a value that a later read could miss', async () => {
     const { keys, b, c } = threeStores();
     b.writes = c.writes = 'fails';
     await expect(keys.set('key', 'value')).rejects.toMatchObject({ code: 'WRITE_UNKNOWN' });
@@ -112,7 +115,7 @@ describe('a call without a quorum', () => {
       { get: (): void => undefined, setIfNewer: (): void => undefined },
       'setIfNewer must return',
     ],
-  ])('names a store that %s', async (_what, store, message) => {
+  ])('reports the name and the fault of a store that %s', async (_what, store, message) => {
     await expect(replicate({ stores: { only: store as never } }).set('key', 1)).rejects.toThrow(`only: ${message}`);
   });
 });
@@ -156,7 +159,7 @@ it.each(['set', 'setIfNewer'])(
 );
 
 describe('writes of one key', () => {
-  /** Takes that long for each call, and lists the values that it was given. */
+  /** Returns a store that takes `delayMs` for each call, and records the values written to it. */
   function slowStore(delayMs: number) {
     const written: StoredRecord<number>[] = [];
     const pause = (): Promise<void> => new Promise((resolve) => setTimeout(resolve, delayMs));
@@ -175,7 +178,7 @@ describe('writes of one key', () => {
     return result;
   }
 
-  it('are all applied in a burst, and each store makes only the first and the last', async () => {
+  it('all report applied in a burst, although each store writes only the first and the last value', async () => {
     const stores = { a: slowStore(5), b: slowStore(5), c: slowStore(5) };
     const keys = replicate({ stores });
     const results = await inVirtualTime(() => Promise.all(Array.from({ length: 1000 }, (_, n) => keys.set('key', n))));
@@ -183,7 +186,7 @@ describe('writes of one key', () => {
     for (const store of Object.values(stores)) expect(store.values()).toEqual([0, 999]);
   });
 
-  it('leave a slow store so little behind that it can take over from a fast one', async () => {
+  it('build no backlog at a slow store, so that store can complete the quorum when a fast store fails', async () => {
     const stores = { a: slowStore(1), b: slowStore(1), far: slowStore(30) };
     const keys = replicate({ stores, timeoutMs: 200 });
     const read = await inVirtualTime(async () => {
@@ -195,7 +198,7 @@ describe('writes of one key', () => {
     expect(read).toBe(101);
   });
 
-  it('are superseded only by what the store held, if they were merged', async () => {
+  it('can be superseded by the stored record, but not by a later write of the same merged batch', async () => {
     const only = slowStore(5);
     const keys = replicate({ stores: { only } });
     const results = await inVirtualTime(async () => {
@@ -220,7 +223,7 @@ describe('writes of one key', () => {
   });
 });
 
-it('a key is kept by the n stores that ownersOf names', async () => {
+it('replicate() stores a key only in the n stores that ownersOf names', async () => {
   const { keys, a, b, c } = threeStores({ n: 2, r: 1, w: 2, ownersOf: (key) => key.split('') });
   await Promise.all([keys.set('ab', 'first'), keys.set('cb', 'second')]);
   expect([a, b, c].map(({ texts }) => [...texts.keys()])).toEqual([['ab'], ['ab', 'cb'], ['cb']]);
@@ -239,17 +242,17 @@ it.each([
   [{ stores: {} }, 'stores must be an object'],
   [{ stores: { a: { get: (): void => undefined } } }, 'the store a must have the methods'],
   [{ stores: { a: shared, b: shared } }, 'stores must be distinct'],
-])('the options %o are refused', (options, message) => {
+])('replicate() rejects the options %o', (options, message) => {
   expect(() => threeStores(options as object)).toThrow(message);
 });
 
-it('a key that is no text, and the value undefined, are refused', async () => {
+it('get() rejects a key that is not a string, and set() rejects the value undefined', async () => {
   const { keys } = threeStores();
   await expect(keys.get(1 as never)).rejects.toMatchObject({ name: 'QuorumError', code: 'INVALID_ARGUMENT' });
   await expect(keys.set('key', undefined as never)).rejects.toMatchObject({ code: 'INVALID_ARGUMENT' });
 });
 
-it('a record with the highest possible version fails its store for that key, and stops no other write', async () => {
+it('a record with the highest possible version is ignored as damaged, and does not block other writes', async () => {
   const { a, keys } = threeStores();
   await keys.set('damaged', 'true');
   a.texts.set('damaged', JSON.stringify({ version: `${'f'.repeat(16)}-${'0'.repeat(32)}`, value: 'false' }));

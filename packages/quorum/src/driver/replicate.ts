@@ -20,7 +20,7 @@ export interface Replicated<Value> {
   delete(key: string): Promise<WriteResult>;
 }
 
-/** It holds no timers or connections between calls, so there is nothing to close. @throws QuorumError for wrong options */
+/** The result holds no timers or connections between calls, so there is nothing to close. @throws QuorumError for wrong options */
 export function replicate<Value = unknown>(options: ReplicateOptions<Value>): Replicated<Value> {
   const settings = settingsOf(options);
   return {
@@ -41,7 +41,7 @@ function shareIfFrozen(hidden: object): object {
   throw new QuorumError('INVALID_ARGUMENT', `the value must be one that set can copy, got ${found}: ${advice}`);
 }
 
-/** Sends the record to all N stores. Those that have not answered when W have still get it, or a newer one. */
+/** Sends the record to all N stores, and resolves once W have confirmed. The other stores still get this record, or a newer one. */
 async function write<Value>(
   { storesOf, w, timeoutMs }: Settings<Value>,
   key: string,
@@ -112,7 +112,7 @@ async function read<Value>({ storesOf, r, timeoutMs }: Settings<Value>, key: str
     }
   }
 
-  /** The operation ignores replies after its answer. The slowest store would never be repaired, nor be repaired from. */
+  /** Repairs from late replies, which the operation ignores. Otherwise the slowest store would never get or supply a repair. */
   function repairAfterAnswer(): void {
     const versionOf = (record: StoredRecord<Value> | undefined): string => record?.version ?? '';
     const newest = [...known.values()].reduce((a, b) => (versionOf(b) > versionOf(a) ? b : a));
@@ -128,7 +128,7 @@ async function read<Value>({ storesOf, r, timeoutMs }: Settings<Value>, key: str
     timeoutMs,
     (effect) => (effect.type === 'repair' ? repair(effect.to, effect.value) : fetch(effect.from)),
   );
-  // A store in memory still holds this value, and repairs may still be writing it.
+  // Return a copy, because an in-memory store still holds this object, and repairs may still be writing it.
   if (result.outcome === 'found') return copyOf(result.value.value, (hidden) => hidden);
   if (result.outcome === 'absent') return undefined;
   throw new ReplicationError('READ_FAILED', result.outcome, result.receipt, errors[0]);

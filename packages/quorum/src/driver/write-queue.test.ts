@@ -3,7 +3,7 @@ import { type Versioned, WriteQueue } from './write-queue.ts';
 
 const isWritable = () => Promise.resolve(true);
 
-it('a queue forgets the answered calls behind a write that hangs, and still stores their newest record', async () => {
+it('WriteQueue drops answered writes that wait behind a hanging write, but still stores the newest record', async () => {
   const stored: string[] = [];
   let resume = (): void => undefined;
   const hanging = new Promise<void>((resolve) => (resume = resolve));
@@ -26,7 +26,10 @@ it('a queue forgets the answered calls behind a write that hangs, and still stor
   expect(onIdle).toHaveBeenCalledOnce();
 });
 
-/** Adds the versions at once to a queue whose store refuses some. Returns what each write ends with, and what the store was offered. */
+/**
+ * Adds all versions at once to a queue whose store refuses some. Returns each write's outcome and the versions offered to the
+ * store.
+ */
 async function addAll(versions: string, refused: string, isAnswered = false) {
   const offered: string[] = [];
   let onIdle = (): void => undefined;
@@ -50,15 +53,18 @@ it.each([
   ['123', '3', '12!', '132'],
   ['12345', '45', '123!!', '1543'],
   ['132', '3', '1!2', '132'],
-])('of the merged writes %s, a store that refuses %s fails only those', async (versions, refused, ends, offered) => {
-  expect(await addAll(versions, refused)).toEqual({ ends, offered });
-});
+])(
+  'WriteQueue with the writes %s and a store that refuses %s fails only the refused writes',
+  async (versions, refused, ends, offered) => {
+    expect(await addAll(versions, refused)).toEqual({ ends, offered });
+  },
+);
 
-it('a store that refuses everything is not offered each answered write', async () => {
+it('WriteQueue does not retry every answered write if the store refuses all writes', async () => {
   expect((await addAll('123456789', '123456789', true)).offered).toBe('19');
 });
 
-it('a store that refuses every write gets one probe, and the next one only after it has recovered', async () => {
+it('WriteQueue probes a store that refuses every write only once, and again only after a successful write', async () => {
   const probe = vi.fn(async () => false);
   const storeNewest = async ({ version }: Versioned, onWrite: () => void) => {
     await Promise.resolve();
@@ -81,7 +87,7 @@ it('a store that refuses every write gets one probe, and the next one only after
   expect(probes).toEqual([1, 1, 1, 2]);
 });
 
-it('a merged write is not superseded by one that the store has taken but not confirmed', async () => {
+it('WriteQueue fails a merged write, instead of reporting it superseded, if the store holds a newer record but failed to confirm it', async () => {
   let held = '';
   const storeNewest = async ({ version }: Versioned, onWrite: () => void) => {
     await Promise.resolve();

@@ -11,23 +11,23 @@ export interface Versioned {
 
 /** The call that a write belongs to. */
 export interface Writer {
-  /** Called before the store is asked to write. An earlier failure has changed nothing. */
+  /** Called just before the store is asked to write. A failure before this call means that the store is unchanged. */
   onWrite?(): void;
   /** Once this is true, the promise of the write may never settle. The store is still offered the record, or a newer one. */
   isAnswered(): boolean;
 }
 
 export interface QueuedStore<Item> {
-  /** Stores the record unless the store has a newer one. Resolves to the version that it had before, or to empty text. */
+  /** Stores the record unless the store has a newer one. Resolves to the previously stored version, or to '' if there was no record. */
   storeNewest(record: Item, onWrite: () => void): Promise<string>;
-  /** Tries a write that changes nothing, and that no caller's value is part of. Never rejects. */
+  /** Probes the store with a write that changes nothing and contains no value of a waiting caller. Never rejects. */
   isWritable(): Promise<boolean>;
 }
 
 interface Waiting<Item> {
   readonly record: Item;
   readonly writer: Writer;
-  /** Gets the versions of the record that the store had, and of the one that it was offered. */
+  /** Called with the previously stored version and the version that was offered to the store. */
   readonly resolve: (versions: readonly [string, string]) => void;
   readonly reject: (error: unknown) => void;
 }
@@ -38,7 +38,10 @@ export class WriteQueue<Item extends Versioned> {
   /** Sorted by version. */
   #next: Waiting<Item>[] = [];
   #isRunning = false;
-  /** True from a failed probe to the next successful write. More probes would double the time in which calls fail. */
+  /**
+   * True from a failed probe until the next successful write. Probing after every failure would make calls take twice as long to
+   * fail.
+   */
   #refusesAll = false;
 
   constructor(store: QueuedStore<Item>, onIdle: () => void) {
@@ -64,7 +67,7 @@ export class WriteQueue<Item extends Versioned> {
     return before > version ? before : version;
   }
 
-  /** A write waits even for one that has timed out, because that one could still overwrite it. */
+  /** Runs one write at a time. It waits even for a write that has timed out, because that write could still overwrite a later one. */
   async #run(): Promise<void> {
     this.#isRunning = true;
     while (this.#next.length > 0) await this.#storeNewest(this.#next.splice(0));
@@ -82,7 +85,8 @@ export class WriteQueue<Item extends Versioned> {
           wasOffered = true;
           writer.onWrite?.();
         });
-        // The store has taken that record and still failed. So its value was not the cause, and it may not be durable.
+        // The store holds the refused record although it reported a failure. So the value was not the cause, and the record may
+        // not be durable.
         if (before === refused?.version) throw refused.error;
         this.#refusesAll = false;
         for (const { resolve } of [...merged, newest]) resolve([before, record.version]);
@@ -91,7 +95,7 @@ export class WriteQueue<Item extends Versioned> {
         refused = { version: record.version, error };
         newest.reject(error);
         forgetAnswered(merged);
-        // A store that fails before it sees the record would fail for the others too. For one write, a probe saves nothing.
+        // A failure before the record was offered applies to the other writes too. With only one write left, a probe saves nothing.
         if (wasOffered && merged.length > 1) this.#refusesAll ||= !(await this.#store.isWritable());
         if (!wasOffered || this.#refusesAll) for (const { reject } of merged.splice(0)) reject(error);
       }
@@ -99,7 +103,7 @@ export class WriteQueue<Item extends Versioned> {
   }
 }
 
-/** A store that hangs or fails must not keep every call and its value. Of the oldest answered writes, only the last stays. */
+/** Drops the answered writes at the front of the queue, except the last, so that a hanging or failing store does not leak memory. */
 function forgetAnswered(waiting: Waiting<unknown>[]): void {
   const open = waiting.findIndex(({ writer }) => !writer.isAnswered());
   waiting.splice(0, (open < 0 ? waiting.length : open) - 1);

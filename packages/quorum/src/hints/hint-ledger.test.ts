@@ -5,7 +5,7 @@ import { HintLedger } from './hint-ledger.ts';
 const limits = { bytesPerOwner: 1000, maxAgeMs: 60_000 };
 const group = { owner: 'a', range: 'r1' };
 
-describe('a ledger of hints', () => {
+describe('HintLedger', () => {
   it("admits hints beyond an owner's limit while all hints together fit the overflow", () => {
     let room = { count: 3, bytes: 2500 };
     const ledger = new HintLedger({ ...limits, overflow: () => room });
@@ -20,7 +20,7 @@ describe('a ledger of hints', () => {
     expect(['a', 'b'].map((owner) => ledger.admit(owner, 1000, 0, 0))).toEqual(['full', 'admitted']);
   });
 
-  it('counts what a plain list of hints counts, whatever is added, removed and cleared', () => {
+  it('reports the same totals as a plain list of hints, after random additions, removals and clears', () => {
     const step = fc.record({
       type: fc.constantFrom('add', 'add', 'remove', 'clear'),
       owner: fc.constantFrom('a', 'b'),
@@ -58,7 +58,7 @@ describe('a ledger of hints', () => {
     );
   });
 
-  it('admits up to its bytes for each owner, and nothing that is too old', () => {
+  it('admit() allows up to bytesPerOwner for each owner, and refuses hints older than maxAgeMs', () => {
     const ledger = new HintLedger(limits);
     expect(ledger.admit('a', 1000, 5000, 65_000)).toBe('admitted');
     expect(ledger.admit('a', 1001, 5000, 65_000)).toBe('full');
@@ -70,7 +70,7 @@ describe('a ledger of hints', () => {
     expect(ledger.admit('a', 401, 5000, 5000)).toBe('admitted');
   });
 
-  it('finds groups with hints past their age, until a scan has found none', () => {
+  it('aged() lists a group with expired hints, until a scan finds only younger hints', () => {
     const ledger = new HintLedger(limits);
     ledger.added(group, 1, 1000);
     ledger.added(group, 1, 50_000);
@@ -88,13 +88,13 @@ describe('a ledger of hints', () => {
     expect(ledger.totals()[0], 'what came while somebody looked').toMatchObject({ count: 2, oldestMs: 40_000 });
   });
 
-  it('comes out even when what was counted is taken back in another order, as after a disk that was full', () => {
+  it('is empty again if additions are undone in another order, as happens after a full disk', () => {
     const ledger = new HintLedger(limits);
     for (const [first, second] of [
       [100, 100],
       [100, 60],
     ] as const) {
-      // A hint, and a newer one in its place; then both come to nothing.
+      // A hint is added and replaced by a newer one. Then both steps are undone, oldest first.
       ledger.added(group, first, 1);
       ledger.removed(group, first);
       ledger.added(group, second, 2);
@@ -106,7 +106,7 @@ describe('a ledger of hints', () => {
     }
   });
 
-  it('knows nothing of groups that never were', () => {
+  it('treats an unknown group as empty', () => {
     const ledger = new HintLedger(limits);
     ledger.beginLook(group);
     ledger.endLook(group, 10);

@@ -38,7 +38,7 @@ interface Counted {
   bytes: number;
   /** A lower bound: the oldest hint may have been removed since. */
   oldestMs: number;
-  /** The same bound for the hints added since {@link HintLedger.beginLook}. */
+  /** A lower bound on the write times of the hints added since {@link HintLedger.beginLook}. */
   newcomersMs: number;
 }
 
@@ -92,7 +92,7 @@ export class HintLedger {
     if (group !== undefined) group.newcomersMs = never;
   }
 
-  /** Ends that scan with the oldest write time that it found. It may have missed hints that were added meanwhile. */
+  /** Ends the scan of `beginLook` with the oldest write time found. The scan may have missed hints that were added meanwhile. */
   endLook({ owner, range }: HintGroup, oldestMs: number): void {
     const group = this.#owners.get(owner)?.ranges.get(range);
     if (group !== undefined) group.oldestMs = Math.min(oldestMs, group.newcomersMs);

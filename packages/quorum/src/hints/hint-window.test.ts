@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { HintWindow } from './hint-window.ts';
 
-/** Sends whole windows to an owner that takes so long for each hint of a window of that size; returns the last size. */
+/** Sends `count` full windows to an owner whose latency depends on the number of hints in flight. Returns the final window size. */
 function rounds(window: HintWindow, count: number, latencyOf: (inFlight: number) => number): number {
   for (let round = 0; round < count; round += 1) {
     while (window.mayStart(100, 0)) window.started(100);
@@ -12,8 +12,8 @@ function rounds(window: HintWindow, count: number, latencyOf: (inFlight: number)
   return window.size;
 }
 
-describe('the window of hints in flight', () => {
-  it('grows by about one a round while the owner is as quick as usual, up to its bound', () => {
+describe('HintWindow', () => {
+  it('grows by about one hint per round while latency is normal, up to maxInFlight', () => {
     const window = new HintWindow({ maxInFlight: 20 });
     const before = window.size;
     const after = rounds(window, 5, () => 3);
@@ -22,7 +22,7 @@ describe('the window of hints in flight', () => {
     expect(rounds(window, 100, () => 3)).toBe(20);
   });
 
-  it('settles where the owner begins to slow down, and opens again when it is quick again', () => {
+  it('settles at the size at which the owner slows down, and grows again when the owner recovers', () => {
     const window = new HintWindow();
     const slowedBy = (inFlight: number): number => (inFlight <= 16 ? 4 : 60);
     const sizes = Array.from({ length: 40 }, () => rounds(window, 1, slowedBy)).slice(20);
@@ -38,13 +38,13 @@ describe('the window of hints in flight', () => {
     expect(Math.max(...sizes)).toBeLessThanOrEqual(20);
   });
 
-  it('opens again if the owner stays slow whatever the window is', () => {
+  it('grows again if the latency stays high at every window size', () => {
     const window = new HintWindow();
     rounds(window, 100, () => 4);
     expect(rounds(window, 200, () => 100)).toBe(64);
   });
 
-  it('halves once for a whole window that was slow', () => {
+  it('halves only once if all replies of a window are slow', () => {
     const window = new HintWindow();
     rounds(window, 12, () => 4);
     const before = window.size;
@@ -53,7 +53,7 @@ describe('the window of hints in flight', () => {
     expect(after).toBeLessThan(before - 1);
   });
 
-  it('waits after failures, longer each time, and not at all once all is well', () => {
+  it('doubles the pause after each failure up to 4 s, and resets the pause after a success', () => {
     const window = new HintWindow();
     const pauses: number[] = [];
     let now = 0;
@@ -73,7 +73,7 @@ describe('the window of hints in flight', () => {
     expect([window.mayStart(1, now + 249), window.mayStart(1, now + 250)]).toEqual([false, true]);
   });
 
-  it('never has more in flight than it may, nor more bytes but for a single hint', () => {
+  it('never exceeds maxInFlight, and exceeds maxBytes only for a single hint', () => {
     const event = fc.record({
       bytes: fc.integer({ min: 1, max: 2000 }),
       end: fc.constantFrom('none', 'success', 'failure'),

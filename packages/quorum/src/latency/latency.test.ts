@@ -13,12 +13,12 @@ function drawing(seed: number): () => number {
   };
 }
 
-describe('a tracker of latencies', () => {
+describe('LatencyTracker', () => {
   it.each([
     ['even', (draw: () => number) => 1 + draw()],
     ['exponential', (draw: () => number) => -5 * Math.log(1 - draw())],
     ['with a long tail', (draw: () => number) => (draw() < 0.95 ? 2 + draw() : 20 + 20 * draw())],
-  ])('finds the usual latency and where about one of a hundred is above: %s', (_name, latencyOf) => {
+  ])('estimates the usual latency and the 99th percentile of a distribution: %s', (_name, latencyOf) => {
     const tracker = new LatencyTracker();
     const draw = drawing(7);
     let sum = 0;
@@ -51,7 +51,7 @@ describe('a tracker of latencies', () => {
     expect(tracker.usualMs('a', later)).toBeLessThan(tracker.usualMs('b', later));
   });
 
-  it('has everybody tried of whom nothing is known, and forgets', () => {
+  it('reports a usual latency of 0 for an unknown replica, and forget() drops a known replica', () => {
     const tracker = new LatencyTracker();
     expect([tracker.usualMs('a', 0), tracker.percentileMs('a')]).toEqual([0, undefined]);
     tracker.record('a', 5, 0);
@@ -61,8 +61,8 @@ describe('a tracker of latencies', () => {
   });
 });
 
-describe('a budget of hedges', () => {
-  it('allows a burst, then a share of the reads', () => {
+describe('HedgeBudget', () => {
+  it('allows a burst of hedges, then hedges for only a share of the reads', () => {
     const budget = new HedgeBudget(0.05, 10);
     let taken = 0;
     for (let read = 0; read < 10_000; read += 1) {
@@ -73,7 +73,7 @@ describe('a budget of hedges', () => {
     expect(taken).toBeLessThanOrEqual(510);
   });
 
-  it('saves no more than a burst, and gets back what was not needed', () => {
+  it('accumulates at most one burst of tokens, and giveBack() returns an unused token', () => {
     const budget = new HedgeBudget(0.5, 2);
     for (let i = 0; i < 100; i += 1) budget.earn();
     expect([budget.take(), budget.take(), budget.take()]).toEqual([true, true, false]);

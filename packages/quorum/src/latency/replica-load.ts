@@ -1,6 +1,6 @@
 /** Estimates the load of one replica from one caller's requests. All moments are in monotonic milliseconds. */
 
-/** The half-life of a replica's measurements. So a slow replica is tried again, and an unused one must prove itself again. */
+/** The half-life of a replica's measurements. As they fade, a slow replica is tried again, and an unused replica's window shrinks. */
 const usualHalfLifeMs = 3000;
 /** A replica may have this many requests in flight, and one more for each recent answer. */
 const initialWindow = 4;
@@ -10,7 +10,7 @@ const maxSilenceMs = 10_000;
 const burstMs = 20;
 /** Each answer lowers the latest latency by at most this factor, because a busy replica gives a quick answer now and then. */
 const latestDecay = 0.8;
-/** A queue that an answer has shown counts half after this long. A longer silence is a freeze, and no queue. */
+/** The half-life of the queueing delay that an answer showed. A longer silence counts as a freeze, not as queueing. */
 const queueHalfLifeMs = 1000;
 
 const longAgo = Number.NEGATIVE_INFINITY;
@@ -19,14 +19,14 @@ export class ReplicaLoad {
   inFlight = 0;
   /** The sum of the moments at which the requests in flight were sent. */
   #askedAtSum = 0;
-  /** When the latest request that has its answer was sent. */
+  /** The send time of the latest request that has been answered. */
   #answeredUpTo = longAgo;
-  /** The first request since the last reply. */
+  /** The send time of the first request since the last reply. */
   #silentSince = longAgo;
   #heardAt = longAgo;
   /** The number of answers, each of which counts less as it ages. It is valid at `#heardAt`. */
   #recentAnswers = 0;
-  /** The lowest latency so far. What a request takes beyond it is spent in queues. */
+  /** The lowest latency so far. Any latency above this counts as time spent in queues. */
   #distanceMs: number | undefined;
   /** The highest latency of the last few answers. It is valid at `#heardAt`. */
   #latestMs = 0;
@@ -61,7 +61,7 @@ export class ReplicaLoad {
     return silentMs > maxSilenceMs ? 0 : silentMs;
   }
 
-  /** True if the replica has as many requests in flight as it may have without further proof. */
+  /** True if the requests in flight fill the replica's window: `initialWindow` plus its recent answers. */
   isFull(now: number): boolean {
     return this.inFlight >= initialWindow && !this.hasRoom(now, initialWindow);
   }
@@ -79,7 +79,7 @@ export class ReplicaLoad {
     return Math.max(0, Math.max(meanAgeMs, this.silentMs(now)) - (this.#distanceMs ?? 0));
   }
 
-  /** How long a further request would wait there, by those and by the last answers. */
+  /** Estimates the queueing delay of a new request, from the requests in flight and the latest answers. */
   queueMs(now: number): number {
     return Math.max(this.waitedMs(now) - burstMs, this.queuedPart(this.#latestMsAt(now)));
   }
@@ -94,7 +94,7 @@ export class ReplicaLoad {
   }
 }
 
-/** The weight of what was learnt this long ago. */
+/** Returns the weight of a measurement of this age, which decays exponentially. */
 export function fading(ageMs: number, halfLifeMs: number = usualHalfLifeMs): number {
   return Math.exp((-Math.LN2 * ageMs) / halfLifeMs);
 }

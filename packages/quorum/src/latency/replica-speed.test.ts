@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { chooseReplica, ReplicaSpeed } from './replica-speed.ts';
 
-/** A replica that has answered this many requests by the moment 0. */
+/** Returns a replica that has given `answers` answers of this latency by time 0. */
 function replicaOf(latencyMs: number, answers = 200) {
   const speed = new ReplicaSpeed();
   for (let count = 0; count < answers; count++) answer(speed, latencyMs, 0);
@@ -22,7 +22,7 @@ function choose(speeds: Record<string, ReplicaSpeed | undefined>, now: number) {
   return chooseReplica(Object.keys(speeds), (name) => speeds[name], now);
 }
 
-/** Sends requests that all begin at once, and counts those of the first replica. */
+/** Sends a burst of simultaneous requests, and returns how many went to the first replica. */
 function burst(speeds: { first: ReplicaSpeed; other: ReplicaSpeed }, requests: number, now: number) {
   let atFirst = 0;
   for (let count = 0; count < requests; count++) {
@@ -33,13 +33,13 @@ function burst(speeds: { first: ReplicaSpeed; other: ReplicaSpeed }, requests: n
   return atFirst;
 }
 
-describe('the choice of a replica', () => {
+describe('chooseReplica', () => {
   it.each([
     [1, 0, 'usual'],
     [60, 40, 'usual'],
     [20, 1, 'other'],
     [600, 200, 'other'],
-  ])('with latencies of %i and %i ms is the %s one', (usualMs, otherMs, chosen) => {
+  ])('with latencies of %i ms (usual) and %i ms (other), picks the %s replica', (usualMs, otherMs, chosen) => {
     expect(choose({ usual: replicaOf(usualMs), other: replicaOf(otherMs) }, 0)).toBe(chosen);
   });
 
@@ -58,20 +58,20 @@ describe('the choice of a replica', () => {
     expect([3, 10, 9000].map((now) => choose(speeds, now))).toEqual(['usual', 'other', 'other']);
   });
 
-  it('tries a replica again whose only request was lost', () => {
+  it('tries a replica again after its only request was lost', () => {
     const speeds = { usual: replicaOf(1), other: replicaOf(1) };
     ask(speeds.usual, 1, 0);
     expect(choose(speeds, 11_000)).toBe('usual');
   });
 
-  it('does not take a refusal for silence', () => {
+  it('does not count a refused request as silence', () => {
     const speeds = { usual: replicaOf(1), other: replicaOf(1) };
     ask(speeds.usual, 1, 0);
     speeds.usual.failed(0);
     expect(choose(speeds, 100)).toBe('usual');
   });
 
-  it('gives a replica that refuses no requests of others', () => {
+  it('diverts no requests to a replica whose last request failed, until that replica answers again', () => {
     const speeds = { usual: replicaOf(15), other: new ReplicaSpeed() };
     ask(speeds.other, 1, 0);
     speeds.other.failed(0);
@@ -102,7 +102,7 @@ describe('the choice of a replica', () => {
     expect(shares).toEqual([4, 8, 16, 32]);
   });
 
-  it('gives no requests of a new replica to another new one', () => {
+  it('does not divert requests from one new replica to another new replica', () => {
     expect(burst({ first: new ReplicaSpeed(), other: new ReplicaSpeed() }, 60, 0)).toBe(60);
   });
 
@@ -110,58 +110,58 @@ describe('the choice of a replica', () => {
     expect(burst({ first: replicaOf(1, 1), other: replicaOf(80) }, 60, 0)).toBe(60);
   });
 
-  it('leaves a replica without a speed in its place', () => {
+  it('never diverts requests from or to a replica that has no ReplicaSpeed', () => {
     expect(choose({ usual: undefined, other: replicaOf(1) }, 0)).toBe('usual');
     expect(choose({ usual: replicaOf(60), unfit: undefined, other: replicaOf(1) }, 0)).toBe('other');
     expect(choose({}, 0)).toBeUndefined();
   });
 });
 
-describe('a request is late', () => {
-  it('by the latencies of the quicker of its replica and the spare', () => {
+describe('ReplicaSpeed: when a request counts as late', () => {
+  it('lateMs() uses the peak latency of the replica or of the spare, whichever is lower', () => {
     expect(replicaOf(500).lateMs(replicaOf(2), 0)).toBe(6);
     expect(replicaOf(2).lateMs(replicaOf(80), 0)).toBe(6);
     expect(new ReplicaSpeed().lateMs(replicaOf(80), 0)).toBe(84);
     expect(new ReplicaSpeed().lateMs(new ReplicaSpeed(), 0)).toBe(Infinity);
   });
 
-  it('not while the requests at the spare wait as long', () => {
+  it('isLate() is false while requests at the spare have waited as long', () => {
     const [speed, spare] = [replicaOf(2), replicaOf(2)];
     ask(spare, 2, 0);
     expect([9, 500].map((now) => speed.isLate(spare, 0, now))).toEqual([false, false]);
   });
 
-  it.each([1, 3])('although %i slow requests wait at a spare that has answered later ones', (requests) => {
+  it.each([1, 3])('isStalled() ignores %i slow requests at a spare that has answered later requests', (requests) => {
     const [speed, spare] = [replicaOf(2), replicaOf(2)];
     ask(spare, requests, 0);
     answer(spare, 2, 100);
     expect(speed.isStalled(spare, 1000, 1010)).toBe(true);
   });
 
-  it('although the last answers of the spare were late, if it was frozen', () => {
+  it('isLate() ignores a slow answer of the spare that was caused by a freeze', () => {
     const [speed, spare] = [replicaOf(2), replicaOf(2)];
     answer(spare, 15_000, 15_000);
     expect(speed.isLate(spare, 15_000, 15_010)).toBe(true);
   });
 
-  it('by its own replica alone if the spare has not been used for long', () => {
+  it('lateMs() ignores a spare that has not been used for a long time', () => {
     expect(replicaOf(50).lateMs(replicaOf(2), 30_000)).toBe(54);
   });
 
-  it('not beside a spare with a queue that has given one quick answer', () => {
+  it('isLate() stays false if a spare with a queue gives a single quick answer', () => {
     const [speed, spare] = [replicaOf(1), replicaOf(1)];
     for (const latencyMs of [200, 200, 1]) answer(spare, latencyMs, 0);
     expect(speed.isLate(spare, -100, 0)).toBe(false);
   });
 
-  it('as soon as before, 128 answers after a freeze', () => {
+  it('lateMs() returns to normal 128 answers after a freeze', () => {
     const speed = replicaOf(2);
     answer(speed, 15_000, 15_000);
     for (let count = 0; count < 128; count++) answer(speed, 2, 15_000);
     expect(speed.lateMs(undefined, 0)).toBe(6);
   });
 
-  it('seldom between healthy replicas, whatever the distribution of their latencies', () => {
+  it('under 2.5 % of the requests to healthy replicas exceed lateMs(), for different latency distributions', () => {
     const shapes = fc.constantFrom<(draw: number) => number>(
       (draw) => 1000 * draw,
       (draw) => (draw < 0.9 ? 1 : 100 * draw),
@@ -183,21 +183,21 @@ describe('a request is late', () => {
   });
 });
 
-describe('a late request needs no budget', () => {
-  it.each([1, 80])('if the last answer of the spare, which is %i ms away, met no queue', (distanceMs) => {
+describe('ReplicaSpeed.isStalled, which allows a hedge without budget,', () => {
+  it.each([1, 80])('is true for a late request if the spare, %i ms away, has no queue', (distanceMs) => {
     const [speed, spare] = [replicaOf(1), replicaOf(distanceMs)];
     ask(speed, 60, 0);
     expect([4, 5].map((now) => speed.isStalled(spare, 0, now))).toEqual([false, true]);
   });
 
-  it('but not beside a spare that is usually slow, and has just given some quick answers', () => {
+  it('is false if the spare is usually slow, even after a few quick answers', () => {
     const [speed, spare] = [replicaOf(1), replicaOf(1)];
     for (let count = 0; count < 50; count++) answer(spare, 500, 0);
     for (let count = 0; count < 10; count++) answer(spare, 50, 0);
     expect([speed.isLate(spare, -600, 0), speed.isStalled(spare, -600, 0)]).toEqual([true, false]);
   });
 
-  it('beside a spare with a queue only after it has waited far longer', () => {
+  it('needs a much longer wait than isLate() if the spare has a queue', () => {
     const [speed, spare] = [replicaOf(1), replicaOf(1)];
     answer(spare, 121, 0);
     const verdicts = [-350, -450, -850].map((askedAt) => [

@@ -10,13 +10,16 @@
  */
 import { fading, ReplicaLoad } from './replica-load.ts';
 
-/** A smaller difference in latency is as likely a pause of this process as a slow replica. */
+/** Smaller differences in latency are ignored, because a pause of this process could cause them too. */
 const noiseMs = 4;
 /** A replica is far slower if it takes this multiple of another's latency. */
 const slowFactor = 2;
-/** A hedge would wait in the spare's queue too. So a request first waits this multiple of it, and without budget twice as long. */
+/**
+ * A hedge would queue at the spare too. So a request first waits this multiple of the spare's queueing delay, or twice that to
+ * hedge without budget.
+ */
 const queueFactor = 4;
-/** The least share of a new sample in the mean latency. */
+/** The minimum weight of a new sample in the mean latency. */
 const sampleShare = 0.1;
 /** The peak covers one to two blocks of this many answers. Whatever their distribution, about one answer in a hundred exceeds it. */
 const answersPerBlock = 64;
@@ -56,7 +59,7 @@ export class ReplicaSpeed {
     this.#load.asked(now);
   }
 
-  /** Call it also if the caller no longer needs the answer. */
+  /** Records an answer. Call this even if the caller no longer needs the answer. */
   answered(askedAt: number, now: number): void {
     const latencyMs = now - askedAt;
     this.#load.answered(askedAt, now);
@@ -72,7 +75,10 @@ export class ReplicaSpeed {
     this.#answersInBlock = 0;
   }
 
-  /** A refusal or a lost link says nothing about speed, but the replica takes no requests from others until it answers again. */
+  /**
+   * Records a refusal or a lost link. The latency is unchanged, but no requests are diverted to this replica until it answers
+   * again.
+   */
   failed(askedAt: number): void {
     this.#load.ended(askedAt);
     this.#hasFailed = true;
@@ -93,11 +99,11 @@ export class ReplicaSpeed {
     if (this.#hasFailed) return false;
     const [ownMs, usualMs] = [this.expectedMs(now), usual.expectedMs(now)];
     if (usual.#load.isFull(now) && this.#load.hasRoom(now) && !isFarSlower(ownMs, usual.#peakMs)) return true;
-    // Without the requests in flight, all the load of a busy cluster would swing from one replica to the next.
+    // The cost includes the requests in flight. Otherwise all the load of a busy cluster would swing from one replica to the next.
     return isFarSlower(usualMs, ownMs) && this.#costAt(ownMs) < usual.#costAt(usualMs);
   }
 
-  /** A request to this replica is not late before this time, which is infinite while both replicas are unknown. */
+  /** Returns the minimum wait before a request to this replica is late. It is infinite while both replicas are unknown. */
   lateMs(spare: ReplicaSpeed | undefined, now: number): number {
     if (spare === undefined) return noiseMs + this.#peakMs;
     // An old peak proves little: all replicas may have become slower since.
@@ -115,10 +121,10 @@ export class ReplicaSpeed {
     return now >= askedAt + Math.max(lateMs + spare.#load.waitedMs(now), queueFactor * spare.#load.queueMs(now));
   }
 
-  /** True if it may hedge without budget. */
+  /** True if a request that was sent at `askedAt` may hedge without using the budget. */
   isStalled(spare: ReplicaSpeed | undefined, askedAt: number, now: number): boolean {
     if (spare === undefined || !this.isLate(spare, askedAt, now)) return false;
-    // A few quick answers hide the queue of an overloaded spare, but not from its mean.
+    // A few quick answers can hide the queue of an overloaded spare, but its mean latency still shows the queue.
     const meanQueueMs = spare.#load.queuedPart(spare.expectedMs(now));
     return now - askedAt >= queueFactor * Math.max(2 * spare.#load.queueMs(now), meanQueueMs);
   }

@@ -14,13 +14,13 @@ const plan = {
 const version = { ms: 1, counter: 0, actor: 'a'.repeat(32) };
 const nothing = { version: undefined };
 
-describe('a write', () => {
+describe('WriteOperation with busy owners', () => {
   function refusedBy(write: WriteOperation, owner: string) {
     write.markBusy(owner);
     return write.fail(owner, 'refused', 'BUSY', 0);
   }
 
-  it('replaces a silent owner, but not the busy one beside it', () => {
+  it('asks a fallback for a silent owner, but not for a busy owner', () => {
     const write = new WriteOperation(plan, version, 0);
     write.start();
     write.acknowledge('a', version, 0);
@@ -41,13 +41,13 @@ describe('a write', () => {
   });
 });
 
-describe('a read', () => {
+describe('ReadOperation with busy owners', () => {
   function refusedBy(read: ReadOperation<string>, owner: string) {
     read.markBusy(owner);
     return read.fail(owner, 'refused', 'BUSY', 0);
   }
 
-  it('replaces an owner that is down, when another one is busy', () => {
+  it('asks a fallback for an owner that is down, while another owner is busy', () => {
     const read = new ReadOperation<string>({ ...plan, down: ['c'] }, 0);
     read.start();
     read.receive('a', nothing, 0);

@@ -1,4 +1,4 @@
-/** Reads and writes that overlap, over drawn misfortunes: what N, R and W promise. */
+/** Checks the guarantees of N, R and W for overlapping reads and writes under random faults. */
 // @module-tag thorough
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
@@ -25,23 +25,23 @@ interface Scenario {
   readonly n: number;
   readonly r: number;
   readonly w: number;
-  /** The time of a write, in any order; `undefined` is a read. */
+  /** The operations: a number is a write with that timestamp (in any order), and `undefined` is a read. */
   readonly script: readonly (number | undefined)[];
-  /** How many of 25 writes and repairs go wrong, and how many of the other messages. */
+  /** Fault rates out of 25: `storeTrouble` for writes and repairs, and `trouble` for the other messages. */
   readonly storeTrouble: number;
   readonly trouble: number;
   /** How often a write or a repair is passed over before it arrives, on average. */
   readonly slowness: number;
-  /** Servers that own nothing, which each operation may count or not. */
+  /** The number of fallbacks. Each operation is randomly sloppy, and may count them, or strict. */
   readonly fallbacks: number;
   readonly seed: number;
-  /** The number of decisions after which everything goes well; a failing scenario shrinks to its last misfortune. */
+  /** The number of random choices after which no more faults occur, so that a failing scenario shrinks to its last fault. */
   readonly quietAfter: number;
 }
 
 const troubles: readonly Fate[] = ['lost', 'cut-before', 'refused', 'duplicated', 'cut-after'];
 
-/** One run of a scenario: operations overlap, messages meet their fates, slow reads are helped, deadlines pass. */
+/** One run of a scenario: operations overlap, messages are delivered or fail, slow reads are hedged, and deadlines pass. */
 class Run {
   readonly readers: Reader[] = [];
   readonly writers: Writer[] = [];
@@ -62,7 +62,7 @@ class Run {
     for (const client of this.#open()) client.expire();
   }
 
-  /** Makes one move, the one drawn where it is possible; false when nothing is left but to wait for the deadline. */
+  /** Makes one random move. Returns false when the operations can only wait for their deadlines. */
   #step(): boolean {
     const { inFlight, choose } = this.cluster;
     const move = choose(256);
@@ -105,7 +105,7 @@ class Run {
     this.#begun += 1;
   }
 
-  /** Only what owners alone answered binds anybody. */
+  /** Returns the minimum versions that a new operation must see. Only strict answers count, because sloppy ones guarantee nothing. */
   #floor(): Floor {
     const durable = this.writers.flatMap(({ answers }) => answers.filter(isDurable).filter(isStrict));
     const acknowledged = durable.map(({ version }) => version);
@@ -129,7 +129,7 @@ function isStrict({ receipt }: { readonly receipt: Receipt }): boolean {
   return receipt.mode === 'strict';
 }
 
-/** Whether enough owners held what a read returned. */
+/** True if the read was strict, and enough owners held its result. */
 function isHeld(result: ReadResult<string>): boolean {
   return isAnswer(result) && isStrict(result) && result.receipt.repairs.held >= result.receipt.repairs.needed;
 }
@@ -198,7 +198,7 @@ describe('reads and writes over a network that reorders, duplicates, loses and c
     });
   });
 
-  it('2R > N: N−R+1 owners hold what a read returns, or something newer, at the moment of its answer', () => {
+  it('2R > N: when a read answers, N−R+1 owners hold the returned version or a newer one', () => {
     forAll(scenarios(anyQuorum), ({ readers }, { n, r }) => {
       for (const { answers, holders, plan } of readers) {
         const { outcome, receipt } = answers[0]!;
@@ -211,7 +211,7 @@ describe('reads and writes over a network that reorders, duplicates, loses and c
     });
   });
 
-  it('every operation is answered exactly once, and only with what was written', () => {
+  it('every operation is answered exactly once, and reads return only values that were written', () => {
     forAll(scenarios(anyQuorum), ({ readers, writers, cluster }) => {
       for (const { answers } of [...readers, ...writers]) expect(answers).toHaveLength(1);
       for (const result of readers.flatMap(({ answers }) => answers)) {
@@ -222,7 +222,7 @@ describe('reads and writes over a network that reorders, duplicates, loses and c
     });
   });
 
-  it('a read fails for the reason that it gives', () => {
+  it('the failure that a read reports matches the faults that occurred', () => {
     forAll(scenarios(anyQuorum), ({ readers }, { n, r, fallbacks }) => {
       for (const { answers, unconfirmedRepairs, failures, plan } of readers) {
         const { outcome, receipt } = answers[0]!;
@@ -239,7 +239,7 @@ describe('reads and writes over a network that reorders, duplicates, loses and c
     });
   });
 
-  it('a write is durable on W servers when it says so, and on none when it is rejected', () => {
+  it('an applied or superseded write is durable on W servers, and a rejected write is stored nowhere', () => {
     forAll(scenarios(anyQuorum), ({ writers, cluster }, { w }) => {
       for (const { version, outcome, receipt, reason } of writers.flatMap(({ answers }) => answers)) {
         const named = receipt.replicas.filter(({ answer }) => answer === 'applied' || answer === 'superseded');
@@ -269,7 +269,7 @@ describe('reads and writes over a network that reorders, duplicates, loses and c
     });
   });
 
-  it('the schedules drawn reach every outcome, repairs that are waited for, and floors that bind', () => {
+  it('the random schedules cover every outcome, blocking repairs, and reads that follow earlier reads and writes', () => {
     const reached = new Set<string>();
     const collect = ({ readers, writers }: Run): void => {
       for (const { outcome, reason, receipt } of writers.flatMap(({ answers }) => answers)) {
@@ -314,7 +314,7 @@ describe('reads and writes over a network that reorders, duplicates, loses and c
     ]);
   });
 
-  it('nothing fails while nothing goes wrong, and a read of all replicas leaves them equal', () => {
+  it('without faults every operation succeeds, and a read with R=N leaves all replicas equal', () => {
     const quiet = scenarios(anyQuorum).map((scenario) => ({ ...scenario, quietAfter: 0 }));
     forAll(quiet, ({ readers, writers, cluster }, { n }) => {
       for (const { answers } of readers) expect(isAnswer(answers[0]!)).toBe(true);
@@ -328,7 +328,7 @@ describe('reads and writes over a network that reorders, duplicates, loses and c
 });
 
 describe('hints', () => {
-  it('every owner has the write, or another server was asked to keep it, unless it was rejected', () => {
+  it('unless a write is rejected, every owner has the write or a hint was sent for that owner', () => {
     forAll(scenarios(anyQuorum), ({ writers, cluster }) => {
       for (const { answers, hints, plan } of writers) {
         const [{ outcome, version, receipt }] = answers as [WriteResult];
@@ -357,7 +357,7 @@ describe('hints', () => {
     });
   });
 
-  it('are no more than owners while nothing goes wrong, and none where no server is down', () => {
+  it('are not sent if there are no faults', () => {
     const quiet = scenarios(anyQuorum).map((scenario) => ({ ...scenario, quietAfter: 0 }));
     forAll(quiet, ({ writers }) => {
       for (const { hints } of writers) expect(hints).toEqual([]);

@@ -1,6 +1,6 @@
 /**
  * Reads after a write that reached one of three replicas before its coordinator died: the case for which readers write
- * back before they answer (Attiya, Bar-Noy and Dolev 1995), through every schedule there is.
+ * back before they answer (Attiya, Bar-Noy and Dolev 1995), under every possible schedule.
  */
 import { describe, expect, it } from 'vitest';
 import { explore } from '../testing/explore.ts';
@@ -26,7 +26,7 @@ function clusterHolding(holders: readonly string[], choose: Choose): Cluster {
   return cluster;
 }
 
-/** A read of two of three replicas in this order, by a coordinator that dies once it answered; the third is cut off. */
+/** Reads with R=2 from the replicas in this order. The third replica is cut off, and the coordinator dies after it answers. */
 function readPair(cluster: Cluster, order: readonly string[]): Version | undefined {
   const reader = new Reader(cluster, strictPlan(order, 2), nothingYet);
   while (!reader.operation.answered) {
@@ -45,7 +45,7 @@ const orders = [0, 1, 2].flatMap((first) =>
   }),
 );
 
-/** What one read did: what it returned, and how many replicas hold the new version afterwards. */
+/** The outcome of one read: the version that it returned, and how many replicas hold the new version afterwards. */
 interface Step {
   readonly seen: 'old' | 'new' | 'nothing';
   readonly holders: number;
@@ -89,7 +89,7 @@ function serveAll(cluster: Cluster, lateTarget: string | undefined): void {
 }
 
 describe('a write that reached one of three replicas before its coordinator died', () => {
-  it('is unknown, and its receipt names the holder', () => {
+  it('has the outcome unknown, and its receipt names the replica that stored the write', () => {
     const cluster = clusterHolding([], () => 0);
     const writer = new Writer(cluster, strictPlan(cluster.names, 2), fresh, nothingYet);
     cluster.meet(1, 'delivered');
@@ -100,7 +100,7 @@ describe('a write that reached one of three replicas before its coordinator died
   });
 
   it.each(['a', 'b', 'c'])(
-    'at %s: four reads over any pairs in any order never go from new to old',
+    'stored at %s: four reads of any pairs of replicas never return the old version after the new one',
     { tags: 'thorough' },
     (holder) => {
       for (const sequence of orders.flatMap((a) => orders.flatMap((b) => orders.map((c) => [a, b, c])))) {
@@ -115,8 +115,8 @@ describe('a write that reached one of three replicas before its coordinator died
     },
   );
 
-  /** Steps from every state are followed until nothing new is reached, so the claim holds for any number of reads. */
-  it('no number of reads goes from new to old, whatever the network does (every schedule)', {
+  /** The test explores all reachable states, so the result holds for any number of reads. */
+  it('no sequence of reads returns the old version after the new one, under any network schedule', {
     tags: 'thorough',
   }, () => {
     const steps = new Map<number, Step[]>();
@@ -143,8 +143,8 @@ describe('a write that reached one of three replicas before its coordinator died
   });
 });
 
-describe('what is not promised', () => {
-  it('R=1 with W=N: reads go back while a write is in flight', () => {
+describe('limits of monotonic reads', () => {
+  it('with R=1 and W=N, a later read may return an older version while a write is in flight', () => {
     const read = (nearest: string[]): Version | undefined => {
       const reader = new Reader(cluster, strictPlan(nearest, 1), nothingYet);
       while (cluster.inFlight.length > 0) cluster.meet(0, 'delivered');
@@ -154,7 +154,7 @@ describe('what is not promised', () => {
     expect([read(['a', 'b', 'c']), read(['b', 'c', 'a'])]).toEqual([fresh, old]);
   });
 
-  it('superseded: the loser may be read until the winner has been repaired, even with 2W > N', () => {
+  it('a superseded write may be read until repair has spread the winning version, even with 2W > N', () => {
     const cluster = new Cluster(3, () => 0);
     cluster.store('a', fresh);
     const writer = new Writer(cluster, strictPlan(cluster.names, 2), old, nothingYet);

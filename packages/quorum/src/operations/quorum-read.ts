@@ -26,7 +26,7 @@ export type QuorumReadEffect<Found, Hint = never> =
   | { readonly type: 'answer'; readonly result: QuorumReadResult<Found> }
   | Hint;
 
-/** An owner of the key, and what the read knows of it. */
+/** An owner of the key, and its state in this read. */
 export interface Owner<Mark> {
   readonly name: string;
   readonly isDown: boolean;
@@ -199,13 +199,16 @@ export abstract class QuorumRead<Mark, Found extends object, Hint = never> {
     return this.#count(({ state }) => state === 'told') + this.others.told;
   }
 
-  /** How many owners must hold the result before the read answers. With 2R ≤ N reads promise no order, so none must. */
+  /**
+   * How many owners must hold the result before the read answers. With 2R ≤ N this is 0, because such reads are not monotonic
+   * anyway.
+   */
   #holdersNeeded(): number {
     const { replicas, needed } = this.plan;
     return 2 * needed > replicas.length ? replicas.length - needed + 1 : 0;
   }
 
-  /** Owners known to hold all that was found. */
+  /** Counts the owners that are known to hold all the content found so far. */
   #holders(): number {
     return this.#count(({ state, mark }) => state === 'told' && this.isFound(mark));
   }
@@ -231,7 +234,7 @@ export abstract class QuorumRead<Mark, Found extends object, Hint = never> {
     return holder === undefined || holders.some(({ isAwaited }) => isAwaited) ? [] : [this.#fetch(holder, 'value')];
   }
 
-  /** A repair is sent once, and again to a replica that failed and came back without it. */
+  /** Sends each stale owner one repair. An owner that failed and then replied without the content gets the repair again. */
   #repairWith(found: Found): QuorumReadEffect<Found, Hint>[] {
     const repairs: QuorumReadEffect<Found, Hint>[] = [];
     for (const owner of this.owners) {

@@ -20,7 +20,7 @@ function full(held: Version): Held<string> {
   return { version: held, value: valueOf(held) };
 }
 
-/** A replica's answer by name only. */
+/** A replica's answer with the version only. */
 function named(held: Version): Held<string> {
   return { version: held };
 }
@@ -41,7 +41,7 @@ function repair(to: string, held: Version): ReadEffect<string> {
   return { type: 'repair', to, version: held, value: valueOf(held) };
 }
 
-/** The effects but the last, and the result in the last, which must be the only answer. */
+/** Asserts that the last effect is the only answer. Returns its result and the effects before it. */
 function answered(effects: readonly ReadEffect<string>[]): {
   before: ReadEffect<string>[];
   result: ReadResult<string>;
@@ -54,13 +54,13 @@ function answered(effects: readonly ReadEffect<string>[]): {
   return { before, result: last.result };
 }
 
-describe('a read of replicas that agree', () => {
+describe('ReadOperation with replicas that agree', () => {
   it('asks R owners, the nearest for the value and the others for their versions', () => {
     const operation = new ReadOperation<string>({ replicas: ['a', 'b', 'c', 'd', 'e'], needed: 3, epoch: 4 }, 100);
     expect(operation.start()).toEqual([fetch('a', 'value'), fetch('b', 'version'), fetch('c', 'version')]);
   });
 
-  it('answers with the R-th answer and names its replica', () => {
+  it('answers after the R-th reply, with a receipt that lists each reply', () => {
     const operation = startRead(3, 2);
     expect(operation.receive('b', named(v1), 102)).toEqual([]);
     const { before, result } = answered(operation.receive('a', full(v1), 107.5));
@@ -92,14 +92,14 @@ describe('a read of replicas that agree', () => {
     expect(result.receipt.replicas.map(({ answer }) => answer)).toEqual(['absent', 'absent']);
   });
 
-  it('finds an empty value: only a missing one is missing', () => {
+  it('reports an empty value as found, not as absent', () => {
     const operation = startRead(1, 1);
     const { result } = answered(operation.receive('a', { version: v1, value: '' }, 101));
     expect(result).toMatchObject({ outcome: 'found', value: '' });
   });
 });
 
-describe('a read of replicas that differ', () => {
+describe('ReadOperation with replicas that differ', () => {
   it('repairs stale owners, and answers when the repair is durable', () => {
     const operation = startRead(3, 2);
     operation.receive('a', full(v2), 101);
@@ -109,7 +109,7 @@ describe('a read of replicas that differ', () => {
     expect(result.receipt.repairs).toMatchObject({ sent: 1, acknowledged: 1 });
   });
 
-  it('fetches a newest version known without its value, once, from a holder', () => {
+  it('fetches the value once from a replica that reported a newer version without its value', () => {
     const operation = startRead(3, 2);
     operation.receive('a', full(v1), 101);
     expect(operation.receive('b', named(v2), 102)).toEqual([fetch('b', 'value')]);
@@ -118,7 +118,7 @@ describe('a read of replicas that differ', () => {
     expect(answered(operation.repaired('a', v2)).result).toMatchObject({ outcome: 'found', version: v2 });
   });
 
-  it('waits for a value that is on its way already', () => {
+  it('does not fetch a value that has already been requested', () => {
     const operation = startRead(3, 2);
     operation.receive('b', named(v2), 101);
     operation.hedge();
@@ -126,7 +126,7 @@ describe('a read of replicas that differ', () => {
     expect(answered(operation.receive('a', full(v2), 103)).before).toEqual([]);
   });
 
-  it('takes what a holder has become since: a value newer than the version it named', () => {
+  it('accepts a fetched value that is newer than the version that the replica first reported', () => {
     const operation = startRead(3, 2);
     operation.receive('a', full(v1), 101);
     operation.receive('b', named(v2), 102);
@@ -134,14 +134,14 @@ describe('a read of replicas that differ', () => {
     expect(answered(operation.repaired('a', v3)).result).toMatchObject({ outcome: 'found', version: v3 });
   });
 
-  it('counts a repaired replica that already holds something newer, and does not chase that', () => {
+  it('counts a repaired replica that already holds a newer version, and does not fetch that version', () => {
     const operation = startRead(3, 2);
     operation.receive('a', full(v2), 101);
     operation.receive('b', named(v1), 102);
     expect(answered(operation.repaired('b', v3)).result).toMatchObject({ outcome: 'found', version: v2 });
   });
 
-  it('starts its repairs over when something newer turns up, and counts only those of the winner', () => {
+  it('restarts the repairs when a newer version appears, and counts only repairs with that version', () => {
     const operation = startRead(3, 2);
     operation.receive('a', full(v2), 101);
     expect(operation.receive('b', nothing, 102)).toEqual([repair('b', v2)]);
@@ -189,8 +189,8 @@ describe('a read of replicas that differ', () => {
   );
 });
 
-describe('a replica that fails', () => {
-  it('is replaced by the next owner in the plan, which is asked for the value', () => {
+describe('ReadOperation with a replica that fails', () => {
+  it('asks the next owner in the plan for the value', () => {
     const operation = startRead(4, 2);
     expect(operation.fail('a', 'unreachable', 'link-lost', 101)).toEqual([fetch('c', 'value')]);
     expect(operation.fail('b', 'refused', 'overloaded', 102)).toEqual([fetch('d', 'value')]);
@@ -204,7 +204,7 @@ describe('a replica that fails', () => {
     ]);
   });
 
-  it('makes the read unavailable as soon as fewer than R owners are left', () => {
+  it('is unavailable as soon as fewer than R owners are left', () => {
     const operation = startRead(3, 2);
     operation.fail('a', 'unreachable', 'link-lost', 101);
     const { before, result } = answered(operation.fail('b', 'refused', 'overloaded', 102));
@@ -212,7 +212,7 @@ describe('a replica that fails', () => {
     expect(result).toMatchObject({ outcome: 'unavailable', receipt: { got: 0, needed: 2 } });
   });
 
-  it('counts again when it answers after all', () => {
+  it('counts the replica again if the replica replies later', () => {
     const operation = startRead(3, 2);
     operation.fail('a', 'unreachable', 'link-lost', 101);
     operation.receive('a', full(v1), 102);
@@ -220,13 +220,13 @@ describe('a replica that fails', () => {
     expect(answered(operation.receive('c', full(v1), 104)).result.outcome).toBe('found');
   });
 
-  it('is replaced once, though its failure is reported twice', () => {
+  it('asks only one more owner if the failure is reported twice', () => {
     const operation = startRead(4, 2);
     operation.fail('a', 'unreachable', 'link-lost', 101);
     expect(operation.fail('a', 'unreachable', 'link-lost', 102)).toEqual([]);
   });
 
-  it('while holding the value: another holder is asked', () => {
+  it('asks another holder for the value if the first holder fails', () => {
     const operation = startRead(5, 3);
     operation.receive('a', full(v1), 101);
     operation.receive('b', named(v2), 102);
@@ -236,7 +236,7 @@ describe('a replica that fails', () => {
     expect(operation.receive('c', full(v2), 106)).toEqual([repair('a', v2), repair('d', v2)]);
   });
 
-  it('after giving the newest value: the others are repaired from it, and the read ends', () => {
+  it('still returns the newest value, and repairs the other owners, if its sender fails afterwards', () => {
     const operation = startRead(3, 2);
     operation.receive('a', full(v2), 101);
     expect(operation.fail('a', 'unreachable', 'link-lost', 102)).toEqual([fetch('c', 'value')]);
@@ -246,7 +246,7 @@ describe('a replica that fails', () => {
     expect(answered(operation.repaired('c', v2)).result).toMatchObject({ outcome: 'found', version: v2 });
   });
 
-  it('while being repaired: another owner becomes the holder', () => {
+  it('repairs another owner if a repair fails', () => {
     const operation = startRead(3, 2);
     operation.receive('a', full(v2), 101);
     operation.receive('b', nothing, 102);
@@ -258,7 +258,7 @@ describe('a replica that fails', () => {
     expect(result.receipt.replicas).toMatchObject([{ answer: 'held' }, { answer: 'absent' }, { answer: 'absent' }]);
   });
 
-  it('while being repaired, with no other owner left: its answer counts, and a strict read says what is missing', () => {
+  it('is repair-incomplete if a repair fails and no other owner is left, but still counts the reply', () => {
     const operation = startRead(3, 2);
     operation.receive('a', full(v2), 101);
     operation.receive('b', nothing, 102);
@@ -271,7 +271,7 @@ describe('a replica that fails', () => {
     });
   });
 
-  it('while being repaired with what turns out not to be the newest: it is repaired with that', () => {
+  it('sends a newer version to a replica whose repair with an older version failed', () => {
     const operation = startRead(3, 2);
     operation.receive('a', full(v1), 101);
     operation.receive('b', nothing, 102);
@@ -280,7 +280,7 @@ describe('a replica that fails', () => {
     expect(answered(operation.repaired('b', v2)).result).toMatchObject({ outcome: 'found', version: v2 });
   });
 
-  it('while being repaired, but acknowledges later: it is a holder, and no failure any more', () => {
+  it('counts a replica as a holder if the replica acknowledges a repair that was reported as failed', () => {
     const operation = startRead(5, 3);
     operation.receive('a', full(v2), 101);
     operation.receive('b', nothing, 102);
@@ -294,7 +294,7 @@ describe('a replica that fails', () => {
     expect(result).toMatchObject({ outcome: 'found', receipt: { got: 3, repairs: { sent: 3, acknowledged: 2 } } });
   });
 
-  it('and comes back without what it was sent: it is repaired again', () => {
+  it('repeats the repair if the replica comes back without the value', () => {
     const operation = startRead(3, 2);
     operation.receive('a', full(v2), 101);
     operation.receive('b', nothing, 102);
@@ -304,8 +304,8 @@ describe('a replica that fails', () => {
   });
 });
 
-describe('a slow replica', () => {
-  it('is helped out by one more owner at a time, for its part', () => {
+describe('ReadOperation.hedge', () => {
+  it('asks one more owner for the value on each call', () => {
     const operation = startRead(4, 2);
     expect(operation.hedge()).toEqual([fetch('c', 'value')]);
     expect(operation.hedge()).toEqual([fetch('d', 'value')]);
@@ -314,7 +314,7 @@ describe('a slow replica', () => {
     expect(answered(operation.receive('c', full(v1), 102)).result.receipt.replicas).toHaveLength(4);
   });
 
-  it('with the value: another holder is asked when no owner is left to ask', () => {
+  it('asks another holder for the value when every owner has been asked', () => {
     const operation = startRead(3, 3);
     operation.receive('a', full(v1), 101);
     operation.receive('b', named(v2), 102);
@@ -325,21 +325,21 @@ describe('a slow replica', () => {
   });
 });
 
-describe('the deadline', () => {
-  it('is timed-out while fewer than R answered', () => {
+describe('ReadOperation.expire', () => {
+  it('answers timed-out if fewer than R replicas replied', () => {
     const operation = startRead(3, 2);
     operation.receive('a', full(v2), 101);
     expect(answered(operation.expire()).result).toMatchObject({ outcome: 'timed-out', receipt: { got: 1 } });
   });
 
-  it('is timed-out when the newest value did not come: nothing was left to repair with', () => {
+  it('answers timed-out if the value of the newest version has not arrived', () => {
     const operation = startRead(3, 2);
     operation.receive('a', full(v1), 101);
     operation.receive('b', named(v2), 102);
     expect(answered(operation.expire()).result).toMatchObject({ outcome: 'timed-out', receipt: { got: 2 } });
   });
 
-  it('is repair-incomplete when repairs were sent and too few of them acknowledged', () => {
+  it('answers repair-incomplete if too few repairs were acknowledged', () => {
     const operation = startRead(5, 3);
     operation.receive('a', full(v2), 101);
     operation.receive('b', nothing, 102);
@@ -350,8 +350,8 @@ describe('the deadline', () => {
   });
 });
 
-describe('what must not change anything', () => {
-  it('a delayed duplicate of what a replica held before its repair', () => {
+describe('ReadOperation ignores', () => {
+  it('a delayed duplicate of the reply that a replica gave before its repair', () => {
     const operation = startRead(5, 3);
     operation.receive('a', full(v2), 101);
     operation.receive('b', named(v1), 102);
@@ -363,7 +363,7 @@ describe('what must not change anything', () => {
     expect(result.receipt.replicas[1]).toMatchObject({ replica: 'b', answer: 'held', version: v1, latencyMs: 2 });
   });
 
-  it('a duplicate that would move a latency', () => {
+  it('the latency of a duplicate reply', () => {
     const operation = startRead(3, 2);
     operation.receive('a', full(v1), 101);
     operation.receive('a', full(v1), 150);
@@ -371,7 +371,7 @@ describe('what must not change anything', () => {
     expect(result.receipt.replicas.map(({ latencyMs }) => latencyMs)).toEqual([1, 60]);
   });
 
-  it('a server that is no owner, and a repair that was never sent', () => {
+  it('replies from a server that is not an owner, and the acknowledgement of a repair that was never sent', () => {
     const operation = startRead(3, 2);
     expect(operation.receive('stranger', full(v3), 101)).toEqual([]);
     expect(operation.repaired('stranger', v3)).toEqual([]);
@@ -382,7 +382,7 @@ describe('what must not change anything', () => {
     expect(answered(operation.receive('b', named(v1), 103)).result).toMatchObject({ outcome: 'found', version: v1 });
   });
 
-  it('anything after the answer', () => {
+  it('every call after the answer', () => {
     const operation = startRead(3, 2);
     operation.receive('a', full(v1), 101);
     answered(operation.receive('b', named(v1), 102));
@@ -397,7 +397,7 @@ describe('what must not change anything', () => {
     ]).toEqual([]);
   });
 
-  it('anything once too few are up, and sends nothing', () => {
+  it('every call after start() has answered unavailable because too few owners are up', () => {
     const plan = { replicas: ['a', 'b', 'c'], needed: 2, epoch: 4, down: ['b', 'c'] };
     const operation = new ReadOperation<string>(plan, 100);
     const { result } = answered(operation.start());
@@ -407,17 +407,17 @@ describe('what must not change anything', () => {
   });
 });
 
-describe('one write with two deadlines', () => {
+describe('ReadOperation with one version that has two expiry deadlines', () => {
   const late = { ...v1, deadline: 2000 };
   const early = { ...v1, deadline: 1000 };
 
-  it('is answered with the earlier, once enough owners hold it that every later read meets one', () => {
+  it('returns the record with the earlier deadline, after repairing the other owner', () => {
     const operation = startRead(3, 2);
     operation.receive('a', { version: late, value: 'late' }, 101);
     expect(operation.receive('b', { version: early }, 102)).toEqual([fetch('b', 'value')]);
     const effects = operation.receive('b', { version: early, value: 'early' }, 103);
     expect(effects).toEqual([{ type: 'repair', to: 'a', version: early, value: 'early' }]);
-    // What a replica acknowledges is the write, under whichever deadline it then has.
+    // The acknowledgement of a repair is compared by version only, without the deadline.
     const { result } = answered(operation.repaired('a', v1));
     expect(result).toMatchObject({ outcome: 'found', value: 'early' });
   });

@@ -53,7 +53,7 @@ interface FetchHint {
 export type ReadEffect<Value> = QuorumReadEffect<{ readonly version: Version; readonly value: Value }, FetchHint>;
 
 export class ReadOperation<Value> extends QuorumRead<HeldVersion, Found<Value>, FetchHint> {
-  /** The most owners that were silent at once. */
+  /** The highest number of silent owners that was passed to `late`. */
   #silent = 0;
 
   /** An owner's reply. A delayed duplicate does not undo a repair that the same owner has confirmed since. */
@@ -122,7 +122,10 @@ export class ReadOperation<Value> extends QuorumRead<HeldVersion, Found<Value>, 
     return [...this.askOthers(this.plan.needed - this.got), ...this.advance()];
   }
 
-  /** Call it before `fail` if an owner is only busy. No fallback replaces it then: it may hold a write that no fallback has. */
+  /**
+   * Call this before `fail` if an owner is only busy. No fallback replaces a busy owner, which may hold a write that no fallback
+   * has.
+   */
   markBusy(owner: string): void {
     if (!this.busy.includes(owner)) this.busy = [...this.busy, owner];
   }
@@ -141,7 +144,7 @@ export class ReadOperation<Value> extends QuorumRead<HeldVersion, Found<Value>, 
     });
   }
 
-  /** The newest version may be known without its value. */
+  /** Returns the holders of the newest version if only its version is known, and not yet its value. */
   protected override missing(): readonly (readonly Owner<HeldVersion>[])[] {
     let newest = this.found?.version;
     for (const { mark } of this.owners) if (compareHeld(mark, newest) > 0) newest = mark;

@@ -58,7 +58,7 @@ export interface Repairs {
   /** Replicas that were sent the winning version by this read, and those that confirmed it before the answer. */
   readonly sent: number;
   readonly acknowledged: number;
-  /** Owners that had to hold the result before the read answered; 0 if it had to wait for none. */
+  /** The number of owners that had to hold the result before the read answered; 0 if the read did not have to wait. */
   readonly needed: number;
   /**
    * Owners known to hold the result. Below `needed` if a sloppy read could not wait; a later read may then return an

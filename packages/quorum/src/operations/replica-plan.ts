@@ -32,7 +32,7 @@ export function countedFallbacks({ sloppy = false, fallbacks = [] }: ReplicaPlan
   return sloppy ? fallbacks : [];
 }
 
-/** The counted fallbacks without those that would count a server twice: owners, and repeated names. */
+/** Like `countedFallbacks`, but without owners and repeated names, so that no server counts twice. */
 export function distinctFallbacks(plan: ReplicaPlan): readonly string[] {
   const isNew = (server: string, index: number, all: readonly string[]): boolean =>
     all.indexOf(server) === index && !plan.replicas.includes(server);

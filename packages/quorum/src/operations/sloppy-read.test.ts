@@ -1,4 +1,4 @@
-/** Reads that count fallbacks, and what they admit. */
+/** Tests sloppy reads, which count fallbacks, and the weaker guarantees that their receipts report. */
 import { describe, expect, it } from 'vitest';
 import type { Version } from '../versions/version.ts';
 import { type Held, type ReadEffect, ReadOperation, type ReadResult } from './read-operation.ts';
@@ -46,7 +46,7 @@ describe('a sloppy read', () => {
     expect(result.receipt).toMatchObject({ mode: 'strict', got: 2, repairs: { needed: 2, held: 2 } });
   });
 
-  it('counts fallbacks in the place of owners that are down, repairs whom it can and admits what is not held', () => {
+  it('counts fallbacks in place of down owners, repairs the live owner, and reports that too few owners hold the result', () => {
     const { operation, effects } = started({ down: ['b', 'c'] });
     expect(effects).toEqual([{ type: 'fetch', from: 'a', want: 'value' }, askX]);
     operation.receive('a', full(v1), 101);
@@ -67,7 +67,7 @@ describe('a sloppy read', () => {
     });
   });
 
-  it('waits for repairs where enough owners can hold the answer', () => {
+  it('waits for repairs if enough owners are up to hold the result', () => {
     const { operation } = started({ down: ['c'], needed: 3 });
     operation.receive('a', full(v1), 101);
     operation.receive('b', { version: v1 }, 102);
@@ -81,7 +81,7 @@ describe('a sloppy read', () => {
     });
   });
 
-  it('goes from owners that fail to the next owner, then to fallbacks, then to an owner believed down', () => {
+  it('after failures, asks the fallbacks first and then an owner that is believed down', () => {
     const { operation } = started({ down: ['c'] });
     expect(operation.fail('a', 'unreachable', 'link-lost', 101)).toEqual([askX]);
     expect(operation.hintFailed('x', 'refused', 'not-ready', 102)).toEqual([askY]);
@@ -95,7 +95,7 @@ describe('a sloppy read', () => {
     });
   });
 
-  it('turns to fallbacks when owners are late, and waits for none of the late to hold the answer', () => {
+  it('asks a fallback after late(), and does not wait for the late owners to hold the result', () => {
     const { operation } = started();
     operation.receive('b', full(v1), 101);
     expect(operation.hedge()).toEqual([{ type: 'fetch', from: 'c', want: 'value' }]);
@@ -108,7 +108,7 @@ describe('a sloppy read', () => {
     });
   });
 
-  it('answers with what it has by the deadline where a strict one is incomplete', () => {
+  it('returns the value at the deadline despite unconfirmed repairs, whereas a strict read is repair-incomplete', () => {
     for (const sloppy of [true, false]) {
       const { operation } = started({ sloppy });
       operation.receive('a', full(v2), 101);
@@ -130,7 +130,7 @@ describe('a sloppy read', () => {
     expect(resultIn(operation.fail('c', 'unreachable', 'link-lost', 103)).outcome).toBe('unavailable');
   });
 
-  it('answers at once where an owner that answered cannot be repaired and no other is left to hold it, and admits that', () => {
+  it('answers at once if a repair fails and no other owner is up, and reports that too few owners hold the result', () => {
     const { operation } = started({ down: ['c'], fallbacks: [] });
     operation.receive('a', full(v2), 101);
     operation.receive('b', full(v1), 102);

@@ -1,4 +1,4 @@
-/** Writes with fallbacks and hints: directed cases, and every schedule of small ones. */
+/** Tests writes with fallbacks and hints: specific cases, and every possible schedule of small writes. */
 import { describe, expect, it } from 'vitest';
 import { explore } from '../testing/explore.ts';
 import type { Choose } from '../testing/replica-model.ts';
@@ -33,16 +33,16 @@ function resultIn(effects: readonly WriteEffect[]): WriteResult {
   return answer.result;
 }
 
-describe('a fallback that shares its machine', () => {
+describe('a fallback on the same machine as another copy', () => {
   /** `a`, `a2` and `a3` are on one machine. */
   const shared = { needed: 2, machineOf: (server: string) => server.charAt(0) };
 
-  it('does not count beside an owner, so a machine that is cut off rejects the write', () => {
+  it('does not count if an owner is on its machine, so a write on an isolated machine is rejected', () => {
     const { effects } = started({ ...shared, down: ['b', 'c'], fallbacks: ['a2', 'a3'] });
     expect(effects).toMatchObject([{ result: { outcome: 'rejected', receipt: { got: 1 } } }]);
   });
 
-  it('counts only once with another fallback', () => {
+  it('counts as one copy together with another fallback on its machine', () => {
     const { effects } = started({ ...shared, down: ['a', 'b', 'c'], fallbacks: ['x1', 'x2'] });
     expect(resultIn(effects).outcome).toBe('rejected');
   });
@@ -62,7 +62,7 @@ describe('a fallback that shares its machine', () => {
     expect(resultIn(operation.hinted('c2', 'c', mine, 102)).outcome).toBe('applied');
   });
 
-  it('changes nothing for two owners on one machine', () => {
+  it('does not affect owners: two owners on one machine both count', () => {
     const { operation } = started({ ...shared, replicas: ['a', 'a2', 'c'], down: ['c'] });
     operation.acknowledge('a', mine, 101);
     expect(resultIn(operation.acknowledge('a2', mine, 102)).outcome).toBe('applied');
@@ -85,7 +85,7 @@ describe('a sloppy write', () => {
     expect(operation.over).toBe(true);
   });
 
-  it('is strict in its receipt where owners alone were enough', () => {
+  it('reports the mode strict if the owners alone met the quorum', () => {
     const { operation } = started({ down: ['b'], needed: 2 });
     operation.acknowledge('a', mine, 101);
     operation.hinted('x', 'b', mine, 102);
@@ -94,7 +94,7 @@ describe('a sloppy write', () => {
     expect(resultIn(strict.acknowledge('c', mine, 102)).receipt.mode).toBe('strict');
   });
 
-  it('replaces an owner that fails, and a fallback that fails, until none is left', () => {
+  it('replaces a failed owner with a fallback, and a failed fallback with the next, until no fallback is left', () => {
     const { operation } = started();
     expect(operation.fail('b', 'unreachable', 'link-lost', 101)).toEqual([hint('x', 'b')]);
     expect(operation.hintFailed('x', 'b', 'refused', 'full', 102)).toEqual([hint('y', 'b')]);
@@ -107,7 +107,7 @@ describe('a sloppy write', () => {
     expect(operation.over).toBe(true);
   });
 
-  it('counts a late owner and the fallback that stood in for it as the two servers that they are', () => {
+  it('counts a late owner and its fallback as two servers', () => {
     const { operation } = started({ needed: 2, down: ['a'] });
     expect(operation.late()).toEqual([hint('y', 'b')]);
     operation.hinted('y', 'b', mine, 700);
@@ -115,7 +115,7 @@ describe('a sloppy write', () => {
     expect(result).toMatchObject({ outcome: 'applied', receipt: { got: 2, mode: 'sloppy' } });
   });
 
-  it('counts a server once, however often it acknowledges, and a stranger never', () => {
+  it('counts repeated acknowledgements once, and ignores hints that were never sent', () => {
     const { operation } = started({ needed: 3, down: ['b'] });
     operation.acknowledge('a', mine, 101);
     for (let i = 0; i < 5; i += 1) expect(operation.hinted('x', 'b', mine, 102 + i)).toEqual([]);
@@ -150,7 +150,7 @@ describe('a sloppy write', () => {
     expect(started({ down: ['a', 'b'], fallbacks: ['x', 'y'] }).effects).toHaveLength(3);
   });
 
-  it('is never certain of a winner when fallbacks were counted', () => {
+  it('reports superseded with certain: false if fallbacks were counted', () => {
     const { operation } = started({ down: ['b'], needed: 2 });
     operation.hinted('x', 'b', newer, 101);
     expect(resultIn(operation.acknowledge('a', mine, 102))).toMatchObject({
@@ -176,7 +176,7 @@ describe('a sloppy write', () => {
 });
 
 describe('a strict write', () => {
-  it('has the coordinator keep its hints once it is answered, and counts none', () => {
+  it('gives the hints to the coordinator after the answer, and does not count them towards W', () => {
     const { operation, effects } = started({ sloppy: false, needed: 2, down: ['c'] });
     expect(effects).toEqual([
       { type: 'send', to: 'a' },
@@ -206,7 +206,7 @@ describe('a strict write', () => {
   });
 });
 
-/** One run of a small write: each server does something, replies come in any order, and time passes at any moment. */
+/** One run of a small write. `choose` picks each server's behaviour, the order of the replies, and the moment of `late()`. */
 class SmallRun {
   readonly answers: WriteResult[] = [];
   readonly durable = new Set<string>();
@@ -266,7 +266,7 @@ class SmallRun {
     );
   }
 
-  /** Stored and acknowledged, refused, cut off before it was stored or after, or silent. */
+  /** Picks the fate of a request: acknowledged, refused, unreachable (and possibly stored), or never answered. */
   #meet(
     server: string,
     owner: string,

@@ -17,7 +17,7 @@ const newer: Version = { ms: 11, counter: 0, actor };
 const newest: Version = { ms: 12, counter: 0, actor };
 const servers = ['a', 'b', 'c', 'd', 'e', 'f', 'g'];
 
-/** What one replica does with the write. `silent`: nothing ever comes back. */
+/** The possible reactions of a replica to the write. `silent` means no reply at all. */
 const kinds = ['applied', 'superseded', 'refused', 'unreachable', 'silent'] as const;
 type Kind = (typeof kinds)[number];
 type Event = { readonly replica: string; readonly kind: Kind };
@@ -55,14 +55,14 @@ interface Expected {
   readonly rows: ReplicaAnswerKind[];
 }
 
-/** What is known of one replica: durable beats all; what may have been done stays so; a refusal is the least. */
+/** Returns a replica's expected answer in the receipt. An acknowledgement outranks `unreachable`, which outranks `refused`. */
 function rowOf(events: readonly Event[], replica: string): ReplicaAnswerKind {
   const said = new Set(events.filter((event) => event.replica === replica).map(({ kind }) => kind));
   const order = ['superseded', 'applied', 'unreachable', 'refused'] as const;
   return order.find((kind) => said.has(kind)) ?? 'pending';
 }
 
-/** The definitions, applied to what has come in so far; `undefined` while the outcome is open. */
+/** The reference model: returns the expected outcome after these events, or `undefined` while the outcome is open. */
 function verdict(n: number, w: number, events: readonly Event[]): Expected | undefined {
   const rows = servers.slice(0, n).map((replica) => rowOf(events, replica));
   const count = (...of: ReplicaAnswerKind[]): number => rows.filter((row) => of.includes(row)).length;
@@ -86,7 +86,7 @@ function expectedOf(n: number, w: number, events: readonly Event[]): { expected:
   return { expected: { outcome: 'unknown', reason, durable, rows }, after: events.length + 1 };
 }
 
-/** Feeds every event, then lets the deadline pass, and compares outcome, moment and receipt with the definitions. */
+/** Feeds every event, lets the deadline pass, and compares the outcome, its timing and the receipt with the reference model. */
 function check(n: number, w: number, events: readonly Event[]): void {
   const operation = startWrite(n, w);
   const { expected, after } = expectedOf(n, w, events);
@@ -111,7 +111,7 @@ function check(n: number, w: number, events: readonly Event[]): void {
   if ((result.winner === newer) !== isSuperseded) expect.fail(`a winner is named with ${result.outcome}`);
 }
 
-/** Every multiset of `size` kinds, as counts turned into one kind for each replica. */
+/** Returns every multiset of `size` kinds, each as a list with one kind per replica. */
 function multisets(size: number, from: readonly Kind[] = kinds): Kind[][] {
   const [kind, ...others] = from;
   if (kind === undefined) return size === 0 ? [[]] : [];
@@ -151,7 +151,7 @@ describe('the outcome of a write (truth table)', () => {
     },
   );
 
-  it('also when a replica changes its story: tries again, is cut off after its answer, or is superseded later', () => {
+  it('matches the model if a replica gives several different answers', () => {
     const event = fc.record({ replica: fc.constantFrom(...servers, 'stranger'), kind: fc.constantFrom(...kinds) });
     fc.assert(
       fc.property(fc.integer({ min: 1, max: 7 }), fc.nat(), fc.array(event, { maxLength: 24 }), (n, level, events) => {
@@ -196,7 +196,7 @@ describe('WriteOperation', () => {
     });
   });
 
-  it('names the newest winner that it met', () => {
+  it('reports the newest acknowledged version as the winner', () => {
     const operation = startWrite(3, 3);
     operation.acknowledge('a', newest, 101);
     operation.acknowledge('b', newer, 102);
@@ -205,7 +205,7 @@ describe('WriteOperation', () => {
     expect(result.receipt.replicas.map(({ version }) => version)).toEqual([newest, newer, mine]);
   });
 
-  it('names the holders of an unknown write, and the servers behind a broken link', () => {
+  it('lists the holders and the unreachable replicas in the receipt of an unknown write', () => {
     const operation = startWrite(3, 3);
     operation.acknowledge('b', newer, 102);
     expect(operation.fail('c', 'unreachable', 'link-lost', 104)).toEqual([]);
@@ -235,7 +235,7 @@ describe('WriteOperation', () => {
     expect(result.receipt.replicas[0]).toMatchObject({ replica: 'a', answer: 'applied', latencyMs: 1 });
   });
 
-  it('is not rejected when a first try may have been done, though every replica refused the second', () => {
+  it('is unknown, not rejected, if a first try may have been stored and every replica refused the retry', () => {
     const operation = startWrite(1, 1);
     const result = resultOf(operation.fail('a', 'unreachable', 'link-lost', 101));
     expect(result.outcome).toBe('unknown');
@@ -256,13 +256,13 @@ describe('WriteOperation', () => {
     expect(receipt.replicas.map(({ latencyMs }) => latencyMs)).toEqual([1, 2, 70]);
   });
 
-  it('does not count a replica that acknowledges something older', () => {
+  it('does not count a replica that acknowledges an older version', () => {
     const operation = startWrite(1, 1);
     expect(operation.acknowledge('a', older, 101)).toEqual([]);
     expect(resultOf(operation.expire()).receipt).toMatchObject({ got: 0, replicas: [{ answer: 'pending' }] });
   });
 
-  it('lets no stranger count, win or fail', () => {
+  it('ignores acknowledgements and failures of servers that are not in the plan', () => {
     const operation = startWrite(2, 2);
     operation.acknowledge('stranger', newer, 101);
     operation.fail('another', 'unreachable', 'link-lost', 101);
@@ -272,7 +272,7 @@ describe('WriteOperation', () => {
     expect(result.receipt.replicas).toHaveLength(2);
   });
 
-  /** What is answered `rejected` is never read: so nothing may be sent after it. */
+  /** A `rejected` write must never become readable, so nothing may be sent after that answer. */
   it('is rejected before anything is sent when too few are up, and sends nothing afterwards', () => {
     const plan = { replicas: ['a', 'b', 'c'], needed: 3, epoch: 4, down: ['b'], coordinator: 'a' };
     const operation = new WriteOperation(plan, mine, 100);

@@ -181,7 +181,10 @@ export class WriteOperation {
     return this.#owners.filter(isAwaited).map(({ name }) => name);
   }
 
-  /** Call it before {@link fail} if an owner is only busy. No fallback replaces it then: reads would ask it, and miss the write. */
+  /**
+   * Call this before {@link fail} if an owner is only busy. No fallback replaces a busy owner, because reads would still ask
+   * that owner and miss the write.
+   */
   markBusy(owner: string): void {
     const isReplaced = this.#owners.some(({ name, keeper }) => name === owner && keeper !== undefined);
     if (!isReplaced && !this.#busy.includes(owner)) this.#busy = [...this.#busy, owner];
@@ -233,7 +236,7 @@ export class WriteOperation {
     return this.#answered ? hints : [...hints, ...this.#settle()];
   }
 
-  /** Finds a server to keep a hint for the owner, unless it has one. */
+  /** Finds a server to keep a hint for the owner, unless the owner already has the write or a keeper. */
   #provideFor(owner: Owner): WriteEffect[] {
     if (owner.isProvided || owner.keeper !== undefined) return [];
     const to = this.#busy.includes(owner.name) ? undefined : this.#takeFallback(owner);

@@ -5,7 +5,7 @@ import type { Ballot } from './ballot.ts';
 const ballot = (counter: number, proposer = 'p'): Ballot => ({ counter, proposer });
 
 describe('an acceptor', () => {
-  it('promises to a higher ballot and tells what it accepted; to a lower one it says what it promised', () => {
+  it('prepare() promises a higher ballot and returns the accepted value, but answers a lower ballot with outbid', () => {
     const taken = accept<string>(emptyAcceptor, ballot(2), 'two').state;
     expect(prepare(taken, ballot(3))).toEqual({
       state: { promised: ballot(3), accepted: { ballot: ballot(2), value: 'two' } },
@@ -16,7 +16,7 @@ describe('an acceptor', () => {
     expect(prepare(taken, ballot(2, 'q')).reply.type).toBe('promised');
   });
 
-  it('accepts under what it promised and above, and nothing below', () => {
+  it('accept() takes the promised ballot or a higher one, and refuses a lower one', () => {
     const promised: AcceptorState<string> = prepare<string>(emptyAcceptor, ballot(5)).state;
     expect(accept(promised, ballot(4), 'late')).toEqual({
       state: promised,
@@ -28,7 +28,7 @@ describe('an acceptor', () => {
     expect(prepare(above, ballot(5, 'q')).reply.type).toBe('outbid');
   });
 
-  it('has nothing to write for a request that it has served before', () => {
+  it('returns the same state object for a repeated request, so nothing needs to be written', () => {
     const promised = prepare<string>(emptyAcceptor, ballot(1)).state;
     expect(prepare(promised, ballot(1)).state).toBe(promised);
     const accepted = accept(promised, ballot(1), 'one').state;

@@ -61,7 +61,7 @@ export function accept<Value>(state: AcceptorState<Value>, ballot: Ballot, value
   return { state: { promised: higherBallot(promised, ballot), accepted: { ballot, value } }, reply };
 }
 
-/** A state that is still text would look empty, and break its promises. */
+/** Rejects a state that is still unparsed JSON, because it would look empty and the acceptor would break its promises. */
 function checkStep(state: AcceptorState<unknown>, ballot: Ballot): void {
   checkReply(state, 'the state of an acceptor');
   checkBallot(ballot);

@@ -18,7 +18,7 @@ export function compareBallots(a: Ballot, b: Ballot): number {
   return a.counter - b.counter || (a.proposer < b.proposer ? -1 : a.proposer > b.proposer ? 1 : 0);
 }
 
-/** Anything else would compare as equal to every ballot, and so pass every promise. */
+/** Rejects a malformed ballot, which could compare as equal to any other ballot and so bypass a promise. */
 export function checkBallot(ballot: Ballot): void {
   if (ballot && ballot.counter >= -Infinity && ballot.proposer !== undefined) return;
   throw invalid('INVALID_VERSION', 'a ballot is { counter, proposer }', ballot);

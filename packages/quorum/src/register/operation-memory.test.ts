@@ -5,15 +5,15 @@ import { noOperations, type OperationMemory, recall, remember, rememberLast } fr
 
 const id = (ms: number, actor = 'a'): Version => ({ ms, counter: 0, actor: actor.repeat(32) });
 
-describe('the memory of operations', () => {
-  it('knows the result of what was done, and that the rest was not', () => {
+describe('remember and recall', () => {
+  it('recall() returns the result of a remembered operation, and reports other operations as new', () => {
     const memory = remember<string>(noOperations, id(5), 'five', 2);
     expect(recall(memory, id(5))).toEqual({ kind: 'done', result: 'five' });
     expect(recall(memory, id(5, 'b'))).toEqual({ kind: 'new' });
     expect(recall(memory, id(4))).toEqual({ kind: 'new' });
   });
 
-  it('does not claim to know what it forgot, nor anything stamped before that', () => {
+  it('recall() reports evicted operations, and unknown operations with older stamps, as forgotten', () => {
     let memory: OperationMemory<number> = noOperations;
     for (const ms of [7, 3, 8, 9]) memory = remember(memory, id(ms), ms, 2);
     expect(memory.recent.map(({ result }) => result)).toEqual([8, 9]);
@@ -23,10 +23,10 @@ describe('the memory of operations', () => {
   });
 });
 
-describe('the memory of the last operation of each client', () => {
+describe('rememberLast', () => {
   const limits = { few: 3, many: 6, crowdedMs: 10 };
 
-  it('knows the next operation of a client for new, however many of others came before it', () => {
+  it("lets recall() report a client's next operation as new, even after many operations of another client", () => {
     let memory: OperationMemory<number> = noOperations;
     for (let ms = 1; ms <= 20; ms += 1) memory = rememberLast(memory, id(ms, ms === 2 ? 'b' : 'a'), ms, limits);
     expect([3, 4].map((ms) => recall(memory, id(ms, 'b')).kind)).toEqual(['new', 'new']);
@@ -35,7 +35,7 @@ describe('the memory of the last operation of each client', () => {
     expect(recall(memory, id(3)).kind).toBe('forgotten');
   });
 
-  it('keeps few, and more of those that came close behind each other', () => {
+  it('keeps `few` operations, or up to `many` if they fall within crowdedMs', () => {
     const filled = (step: number): number => {
       let memory: OperationMemory<number> = noOperations;
       for (let count = 1; count <= 20; count += 1) memory = rememberLast(memory, id(count * step), count, limits);
@@ -44,7 +44,7 @@ describe('the memory of the last operation of each client', () => {
     expect([filled(1), filled(100)]).toEqual([limits.many, limits.few + 1]);
   });
 
-  it('takes nothing that was done for new, though members that do not know of it take turns', {
+  it('never reports an applied operation as new, even if older members update the same memory with remember()', {
     tags: 'thorough',
   }, () => {
     const operation = fc.record({ ms: fc.integer({ min: 1, max: 30 }), actor: fc.constantFrom('a', 'b', 'c') });
@@ -72,7 +72,7 @@ describe('the memory of the last operation of each client', () => {
   });
 });
 
-/** As release 0.1.0 judges: by what was forgotten alone. */
+/** The `recall` of release 0.1.0, which uses only the `forgotten` stamp and ignores the order within a client. */
 function recallOfOld({ recent, forgotten }: OperationMemory<string>, ms: number, name: string): string {
   if (recent.some(({ id: its, result }) => its.ms > 0 && result === name)) return 'done';
   return forgotten !== undefined && ms <= forgotten.ms ? 'forgotten' : 'new';

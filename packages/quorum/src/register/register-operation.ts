@@ -83,7 +83,7 @@ export interface RegisterOptions<Value = unknown> {
   readonly pauseMs?: number;
 }
 
-/** Without a limit, an operation that was often outbid would wait ever longer than new ones. */
+/** Limits the backoff. Otherwise an operation that is often outbid would wait much longer than new operations. */
 const maxDoublings = 3;
 
 export class RegisterOperation<Value, Result> {
@@ -94,7 +94,7 @@ export class RegisterOperation<Value, Result> {
   #ballot: Ballot | undefined;
   #phase: 'idle' | 'preparing' | 'accepting' | 'pausing' | 'answered' = 'idle';
   #attempt = 0;
-  /** Voters that have agreed in this phase, and those that no longer can. */
+  /** The voters that have agreed in this phase, and the voters that have failed in it. */
   #agreed: string[] = [];
   #lost: string[] = [];
   /** The newest accepted value in the promises of this attempt. */

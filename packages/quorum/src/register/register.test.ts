@@ -27,12 +27,12 @@ const voters = fc.constantFrom(
   new Voters(['a']),
 );
 
-/** Proposers that need no promises for what they change next, unless others come between. */
+/** The number of long-lived proposers, which skip the prepare round unless another proposer has intervened. */
 const steady = fc.constantFrom(0, 1, 2, 3);
 
 /**
- * What makes the history of a counter linearizable: no two additions came to the same count, and whatever ended before
- * something else began had a lower one, or for a read no higher one.
+ * Returns the violations of linearizability in a counter's history. No two additions may return the same count. An operation
+ * that begins after another has ended must return a higher count, or for a read at least the same count.
  */
 function faults(observations: readonly Observation[]): string[] {
   const done = observations.filter(({ outcome }) => outcome === 'done');
@@ -62,7 +62,7 @@ function played(seed: number, options: Partial<RegisterRunOptions>): RegisterRun
 }
 
 describe('a register (CASPaxos)', () => {
-  it('is linearizable whatever the network does, and does no operation twice or after saying that it was not done', {
+  it('is linearizable under network faults, and never applies an operation twice or after reporting it unavailable', {
     tags: 'thorough',
   }, () => {
     let done = 0;
@@ -86,7 +86,7 @@ describe('a register (CASPaxos)', () => {
     expect(done).toBeGreaterThan(800);
   });
 
-  it('would be caught by this test if a change did not look whether it was made before', () => {
+  it('fails the checks of this suite if a change does not detect its own retries', () => {
     const twice: RegisterRunOptions['change'] = (id) => (current) => {
       const { next, result } = addOnce(id)(current && { ...current, memory: { recent: [], forgotten: undefined } });
       return next === undefined ? { result } : { next, result };
@@ -99,7 +99,7 @@ describe('a register (CASPaxos)', () => {
     expect(counts).toContain(true);
   });
 
-  it('makes progress though all propose at once', () => {
+  it('completes every operation even if all proposers compete at once', () => {
     for (let seed = 0; seed < 20; seed += 1) {
       const run = played(seed, { operations: 20, trouble: 0 });
       expect(run.observations.filter(({ outcome }) => outcome === 'done')).toHaveLength(20);
@@ -107,8 +107,8 @@ describe('a register (CASPaxos)', () => {
   });
 });
 
-describe('the ballot behind another', () => {
-  it('is of the same proposer, and no other has one between the two', () => {
+describe('ballotAfter', () => {
+  it('returns a higher ballot, and no ballot of another proposer lies between the two', () => {
     const name = fc.string({ unit: fc.constantFrom('a', '1', '/', '.'), minLength: 1, maxLength: 4 });
     const rounds = (proposer: string, count: number): Ballot =>
       Array.from({ length: count }).reduce<Ballot>((ballot) => ballotAfter(ballot)!, { counter: 3, proposer });
@@ -127,12 +127,12 @@ describe('the ballot behind another', () => {
   });
 });
 
-describe('a register operation', () => {
+describe('RegisterOperation', () => {
   const make = (change = addOnce({ ms: 1, counter: 0, actor: '0'.repeat(32) })) =>
     new RegisterOperation(new Voters(['a', 'b', 'c']), change, { proposer: 'p', random: { next: () => 0.5 } });
   const first = { counter: 1, proposer: 'p' };
 
-  it('begins above the ballot that it is told of', () => {
+  it('starts with a ballot higher than the result of above()', () => {
     const operation = new RegisterOperation<number, number>(new Voters(['a']), () => ({ result: 1 }), {
       proposer: 'p',
       random: { next: () => 0 },
@@ -142,7 +142,7 @@ describe('a register operation', () => {
     expect(effect?.type === 'send' && effect.request.ballot.counter).toBeGreaterThan(7);
   });
 
-  it('is unavailable, and so certain, when it gave up before anyone was asked to accept', () => {
+  it('is unavailable if it gives up before sending any accept request', () => {
     const operation = make();
     const [effect] = operation.start();
     const ballot = effect?.type === 'send' ? effect.request.ballot : first;
@@ -153,7 +153,7 @@ describe('a register operation', () => {
     expect([operation.answered, operation.expire(), operation.start()]).toEqual([true, [], []]);
   });
 
-  it('is unknown when it gave up later', () => {
+  it('is unknown if it gives up after sending accept requests', () => {
     const operation = make();
     const [effect] = operation.start();
     const ballot = effect?.type === 'send' ? effect.request.ballot : first;
@@ -163,7 +163,7 @@ describe('a register operation', () => {
     expect(operation.expire()).toEqual([{ type: 'answer', result: answer }]);
   });
 
-  it('pauses when it was outbid, longer each time, and then bids more', () => {
+  it('doubles the pause each time it is outbid, and retries with a higher ballot', () => {
     const operation = make();
     let [effect] = operation.start();
     const pauses: number[] = [];
@@ -179,7 +179,7 @@ describe('a register operation', () => {
     expect(pauses).toEqual([4, 8, 16, 32]);
   });
 
-  it('asks for no promises after its own last change, unless another proposer came between', () => {
+  it('skips the prepare round if given `last`, and falls back to preparing when outbid', () => {
     const last = { ballot: first, value: { count: 7, memory: noOperations } };
     const operation = new RegisterOperation(new Voters(['a', 'b', 'c']), addOnce({ ms: 9, counter: 0, actor: '' }), {
       proposer: 'q',
@@ -195,7 +195,7 @@ describe('a register operation', () => {
     );
   });
 
-  it('sends no accept for a register that has never had a value and gets none', () => {
+  it('sends no accept request if the register is empty and the change writes no value', () => {
     const operation = new RegisterOperation<number, string>(new Voters(['a']), () => ({ result: 'empty' }), {
       proposer: 'p',
       random: { next: () => 0 },
@@ -208,11 +208,11 @@ describe('a register operation', () => {
   });
 });
 
-describe('a register operation that was outbid after it had proposed', () => {
+describe('a RegisterOperation that is outbid after proposing a value', () => {
   const to = (counter: number) => ({ counter, proposer: 'p' });
 
-  it('is unknown where nothing is there to rule its proposal out with, for it may be found and finished later', () => {
-    // Of a value that only one voter holds, never chosen, it makes another; the next attempt meets voters who know none.
+  it('is unknown if the retry finds an empty register, because a later operation may still complete the proposal', () => {
+    // The first attempt builds on a value that only one voter holds. The second attempt reaches only voters without a value.
     const operation = new RegisterOperation<number, string>(
       new Voters(['a', 'b', 'c']),
       (current) => (current === undefined ? { result: 'conflict' } : { next: current + 1, result: 'added' }),
@@ -230,7 +230,7 @@ describe('a register operation that was outbid after it had proposed', () => {
   });
 });
 
-describe('a read of a register', () => {
+describe('RegisterRead', () => {
   const told = (counter: number) => ({ accepted: { ballot: { counter, proposer: 'p' } } });
   const ask = (to: string) => [{ type: 'query', to, want: 'value' }];
 
@@ -277,7 +277,7 @@ describe('a read of a register', () => {
     }
   });
 
-  it('does not wait for one that is slow when a majority has answered and does not agree', () => {
+  it('after late(), is undecided as soon as a majority has replied and disagrees', () => {
     const read = new RegisterRead<number>(new Voters(['a', 'b', 'c']));
     read.start();
     read.receive('a', accepted(2));
@@ -292,7 +292,7 @@ describe('a read of a register', () => {
     expect(other.late()).toEqual([{ type: 'answer', result: { outcome: 'undecided' } }]);
   });
 
-  it('still waits, however late, for the value that a majority has agreed on', () => {
+  it('after late(), still waits for the value of a ballot on which a majority agrees', () => {
     const read = new RegisterRead<number>(new Voters(['a', 'b', 'c']));
     read.start();
     read.receive('b', told(2));
@@ -301,7 +301,7 @@ describe('a read of a register', () => {
     expect(read.receive('a', accepted(2))).toMatchObject([{ result: { outcome: 'done', accepted: { value: 2 } } }]);
   });
 
-  it('is undecided when those who could tell the value have gone on, or are gone', () => {
+  it('is undecided if every holder of the agreed value has failed or accepted a newer ballot', () => {
     const read = new RegisterRead<number>(new Voters(['a', 'b', 'c']));
     read.start();
     read.receive('b', told(2));
@@ -316,7 +316,7 @@ describe('a read of a register', () => {
     return { promised: ballot, accepted: { ballot, value: counter } };
   };
 
-  it('takes one round when a majority holds the same ballot, whatever else it has promised', () => {
+  it('finishes in one round if a majority has accepted the same ballot, even if a voter has promised a higher one', () => {
     const read = new RegisterRead<number>(new Voters(['a', 'b', 'c']));
     expect(read.start()).toHaveLength(3);
     expect(read.receive('a', accepted(2))).toEqual([]);
@@ -326,7 +326,7 @@ describe('a read of a register', () => {
     expect(answer).toEqual({ type: 'answer', result: { outcome: 'done', accepted: accepted(2).accepted } });
   });
 
-  it('is undecided as soon as no state can have a majority any more, and unavailable without one', () => {
+  it('is undecided once no ballot can reach a majority, and unavailable once a majority has failed', () => {
     const differing = new RegisterRead<number>(new Voters(['a', 'b', 'c']));
     differing.receive('a', accepted(2));
     differing.receive('b', accepted(1));

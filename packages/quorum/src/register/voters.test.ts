@@ -6,14 +6,14 @@ const among =
   (voter: string) =>
     names.includes(voter);
 
-describe('voters', () => {
-  it('of one set need more than half of it', () => {
+describe('Voters', () => {
+  it('majorityOf() needs more than half of a single set', () => {
     const voters = new Voters(['a', 'b', 'c', 'd']);
     expect(voters.majorityOf(among('a', 'b'))).toBe(false);
     expect(voters.majorityOf(among('a', 'b', 'd'))).toBe(true);
   });
 
-  it('of two sets need more than half of each, and everyone counts where it is', () => {
+  it('majorityOf() needs more than half of each of two sets, and a shared voter counts in both', () => {
     const voters = new Voters(['a', 'b', 'c'], ['c', 'd', 'e']);
     expect(voters.all).toEqual(['a', 'b', 'c', 'd', 'e']);
     expect(voters.majorityOf(among('a', 'b'))).toBe(false);
@@ -21,11 +21,11 @@ describe('voters', () => {
     expect(voters.majorityOf(among('c', 'd', 'e'))).toBe(false);
   });
 
-  it('count a voter that is named twice once', () => {
+  it('counts a duplicate name once', () => {
     expect(new Voters(['a', 'a', 'b']).majorityOf(among('a'))).toBe(false);
   });
 
-  it('stay the same when the list that they were made from changes', () => {
+  it('is unaffected by later changes to the array passed to the constructor', () => {
     const names = ['a', 'b', 'c'];
     const voters = new Voters(names);
     names.push('d', 'e');
@@ -33,7 +33,7 @@ describe('voters', () => {
     expect(voters.majorityOf(among('a', 'b'))).toBe(true);
   });
 
-  it.each([[[]], [[['a'], []]]])('must not be empty: %j', (sets) => {
+  it.each([[[]], [[['a'], []]]])('rejects an empty set, or no set at all: %j', (sets) => {
     expect(() => new Voters(...sets)).toThrow(RangeError);
   });
 });

@@ -8,8 +8,8 @@ const isActor = (actor: string) => ['a', 'b', 'c'].includes(actor);
 const written = (above = 0): SiblingSet<string> =>
   writeSibling<string>(noSiblings, { actor: 'a', id, context: new Map([['b', 5]]), value: 'x', above });
 
-describe('a context from outside', () => {
-  it('is believed where it names what its reader may have seen', () => {
+describe('believedContext', () => {
+  it('keeps a context that names only writes that the client could have seen', () => {
     const context = new Map([
       ['a', 1],
       ['b', 900],
@@ -18,13 +18,13 @@ describe('a context from outside', () => {
     expect(believedContext(context, written(), { actor: 'a', isActor })).toEqual(context);
   });
 
-  it('does not cover writes that the judge itself is yet to make', () => {
+  it('caps the counter of the validating actor at its own last write', () => {
     const believer = { actor: 'a', isActor };
     expect(believedContext(new Map([['a', 2 ** 52]]), written(), believer)).toEqual(new Map([['a', 1]]));
     expect(believedContext(new Map([['a', 7]]), noSiblings, believer)).toEqual(new Map());
   });
 
-  it('does not make actors of strangers, but knows those that the set knows', () => {
+  it('drops unknown actors, but keeps actors that the set already contains', () => {
     const set = writeSibling<string>(noSiblings, { actor: 'gone', id, context: new Map(), value: 'x' });
     const context = new Map([
       ['stranger', 1],
@@ -33,14 +33,14 @@ describe('a context from outside', () => {
     expect(believedContext(context, set, { actor: 'a', isActor })).toEqual(new Map([['gone', 1]]));
   });
 
-  it.each([Number.NaN, 0.5])('is refused if it counts %d writes of any actor', (counter) => {
+  it.each([Number.NaN, 0.5])('rejects the counter %d for any actor', (counter) => {
     for (const actor of ['a', 'b']) {
       const believe = () => believedContext(new Map([[actor, counter]]), written(), { actor: 'a', isActor });
       expect(believe).toThrow(SiblingError);
     }
   });
 
-  it('is refused where it names writes that cannot have been made yet', () => {
+  it('rejects a counter that another actor cannot have reached yet', () => {
     const far = new Map([['b', 2 ** 30]]);
     expect(() => believedContext(far, written(), { actor: 'a', isActor })).toThrow(SiblingError);
     expect(believedContext(far, written(), { actor: 'a', isActor, above: 2 ** 30 - 500 })).toEqual(far);

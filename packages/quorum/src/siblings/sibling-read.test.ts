@@ -9,7 +9,7 @@ import {
   type SiblingReadResult,
 } from './sibling-read.ts';
 
-/** Numbers stand for writes: all that a read needs to know of sets is that they merge and have digests. */
+/** Each number stands for a write. This is enough, because a read only merges sets and compares their digests. */
 type Numbers = ReadonlySet<number>;
 
 const version: Version = { ms: 1, counter: 0, actor: '0'.repeat(32) };
@@ -40,7 +40,7 @@ function answer(effects: readonly SiblingReadEffect<Numbers>[]): SiblingReadResu
   return last.result;
 }
 
-describe('a read of sets', () => {
+describe('SiblingRead', () => {
   it('asks R owners, one for its set, and answers when their digests agree', () => {
     const operation = new SiblingRead<Numbers>({ replicas: ['a', 'b', 'c'], needed: 2, epoch: 4 }, 100, merge);
     expect(operation.start()).toEqual([
@@ -65,7 +65,7 @@ describe('a read of sets', () => {
     });
   });
 
-  it('merges what differs, and answers once all of it is with N−R+1 owners', () => {
+  it('merges differing sets, and answers once N−R+1 owners hold the merged set', () => {
     const operation = startRead(3, 2);
     operation.receive('a', full(1), 101);
     expect(operation.receive('b', named(2), 102)).toEqual([{ type: 'fetch', from: 'b', want: 'value' }]);
@@ -83,7 +83,7 @@ describe('a read of sets', () => {
     });
   });
 
-  it('fetches a set once that several hold, and repairs only the owners that lack something', () => {
+  it('fetches a set only once if several owners hold it, and repairs only the stale owners', () => {
     const operation = startRead(4, 3);
     operation.receive('a', full(1), 101);
     expect(operation.receive('b', named(1, 2), 102)).toEqual([]);
@@ -102,7 +102,7 @@ describe('a read of sets', () => {
     expect(effects.map(({ type }) => type)).toEqual(['repair', 'answer']);
   });
 
-  it('replaces an owner that fails, keeps what it gave, and says when too few are left', () => {
+  it('replaces a failed owner but keeps its set, and is unavailable when too few owners are left', () => {
     const operation = startRead(3, 2);
     operation.receive('a', full(7), 101);
     expect(operation.fail('a', 'unreachable', 'LINK_LOST', 102)).toEqual([{ type: 'fetch', from: 'c', want: 'value' }]);
@@ -114,7 +114,7 @@ describe('a read of sets', () => {
     expect(answer(operation.fail('b', 'refused', 'NOT_READY', 105))).toMatchObject({ outcome: 'unavailable' });
   });
 
-  it('is refused at once where too few owners are up: the receipt counts them, and names those that are down', () => {
+  it('is unavailable at once if too few owners are up, and the receipt lists the down owners', () => {
     const plan = { replicas: ['a', 'b', 'c'], needed: 3, epoch: 4, down: ['b'] };
     expect(answer(new SiblingRead(plan, 100, merge).start())).toMatchObject({
       outcome: 'unavailable',
@@ -123,7 +123,7 @@ describe('a read of sets', () => {
     expect(new SiblingRead({ ...plan, needed: 2 }, 100, merge).start()).toHaveLength(2);
   });
 
-  it('asks one more owner, or another holder, when someone is slow', () => {
+  it('hedge() asks one more owner, or another holder of a missing set', () => {
     const operation = startRead(3, 2);
     operation.receive('a', full(1), 101);
     expect(operation.hedge()).toEqual([{ type: 'fetch', from: 'c', want: 'value' }]);
@@ -137,7 +137,7 @@ describe('a read of sets', () => {
     expect(other.hedge()).toEqual([{ type: 'fetch', from: 'c', want: 'value' }]);
   });
 
-  it('ends at the deadline as what it lacked: answers, a set, or holders', () => {
+  it('expire() answers timed-out if replies or sets are missing, and repair-incomplete if repairs are unconfirmed', () => {
     const few = startRead(3, 2);
     few.receive('a', full(1), 101);
     expect(answer(few.expire()).outcome).toBe('timed-out');
@@ -153,7 +153,7 @@ describe('a read of sets', () => {
     expect(unrepaired.receive('b', full(2), 102)).toEqual([]);
   });
 
-  it('takes no harm from answers that come again late', () => {
+  it('ignores delayed duplicates, and replies from servers that are not owners', () => {
     const operation = startRead(5, 3);
     operation.receive('a', full(1), 101);
     operation.receive('b', full(2), 102);
@@ -182,7 +182,7 @@ interface Reader {
   holders: number;
 }
 
-/** Reads and writes that overlap; every message may be lost, cut, late or doubled. Replicas only ever learn. */
+/** Runs overlapping reads and writes. Any message may be lost, cut off, delayed or duplicated. A replica's set only grows. */
 class Run {
   readonly readers: Reader[] = [];
   readonly written = new Set<number>();
@@ -212,7 +212,7 @@ class Run {
     return (this.#scenario.choices[this.#used % this.#scenario.choices.length] ?? 0) % options;
   }
 
-  /** A message meets its fate: delivered mostly; or lost, cut before or after it was served, or delivered twice. */
+  /** Delivers a message, or injects a fault: the message is lost, cut off before or after it is served, or delivered twice. */
   #meet(index: number): void {
     const [message] = this.#messages.splice(index, 1);
     const fate = this.#draw(100) < this.#scenario.trouble ? this.#draw(4) : 4;
@@ -310,7 +310,7 @@ const scenarios = fc.integer({ min: 1, max: 5 }).chain((n) => {
 });
 
 describe('reads and writes that overlap', () => {
-  it('answer once; see what was acknowledged (R+W>N), never less than before (2R>N), and only what was written', {
+  it('each read answers once, returns only written values, sees acknowledged writes (R+W>N), and is monotonic (2R>N)', {
     tags: 'thorough',
   }, () => {
     let found = 0;

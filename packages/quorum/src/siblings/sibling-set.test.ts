@@ -19,7 +19,7 @@ function id(number: number): Version {
   return { ms: number, counter: 0, actor: '0'.repeat(32) };
 }
 
-/** Replicas as one would wish them: each knows a set of writes, and of each write which ones its writer had seen. */
+/** The reference model. Each replica knows a set of writes, and for each write, which writes its writer had seen. */
 class Model {
   readonly known = new Map<string, Set<number>>(actors.map((actor) => [actor, new Set()]));
   readonly #seen = new Map<number, ReadonlySet<number>>();
@@ -28,7 +28,7 @@ class Model {
   write(actor: string, number: number, seen: ReadonlySet<number>, isDelete: boolean): void {
     this.#seen.set(number, seen);
     if (isDelete) this.#deletes.add(number);
-    // Who writes with a context has, through it, seen all that went into it.
+    // A write with a context also tells the replica about every write that the context covers.
     this.known.set(actor, new Set([...this.known.get(actor)!, ...seen, number]));
   }
 
@@ -58,7 +58,7 @@ const step = fc.oneof(
   }),
 );
 
-/** Sets as replicas come to hold them. */
+/** Generates the sets of three replicas, and their model, from random writes and merges. */
 const histories = fc.array(step, { maxLength: 25 }).map((steps) => {
   const model = new Model();
   const sets = new Map<string, SiblingSet<number>>(actors.map((actor) => [actor, noSiblings]));
@@ -91,7 +91,7 @@ describe('a set of siblings', () => {
     );
   });
 
-  it('merges in any order, and as often as one likes, to the same', () => {
+  it('mergeSiblings() is commutative, associative and idempotent', () => {
     fc.assert(
       fc.property(histories, ({ sets }) => {
         const [a, b, c] = actors.map((actor) => sets.get(actor)!) as [
@@ -110,7 +110,7 @@ describe('a set of siblings', () => {
     );
   });
 
-  it('has a write that is tried again once, also when it was replaced since', () => {
+  it('writeSibling() ignores a retried write, even if a later write has replaced it', () => {
     const first = writeSibling<string>(noSiblings, { actor: 'a', id: id(1), context: nothingRead, value: 'x' });
     expect(writeSibling(first, { actor: 'a', id: id(1), context: nothingRead, value: 'x' })).toBe(first);
     const replaced = writeSibling(first, { actor: 'a', id: id(2), context: first.context, value: 'y' });
@@ -118,7 +118,7 @@ describe('a set of siblings', () => {
     expect(again.siblings.map(({ value }) => value)).toEqual(['y']);
   });
 
-  it('shows a write once that two owners gave a dot', () => {
+  it('visibleSiblings() shows a write once even if two owners each gave it a dot', () => {
     const write = { id: id(1), context: nothingRead, value: 'x' };
     const [a, b] = ['a', 'b'].map((actor) => writeSibling<string>(noSiblings, { ...write, actor }));
     const merged = mergeSiblings(a!, b!);
@@ -128,7 +128,7 @@ describe('a set of siblings', () => {
     expect(reconciled.siblings.map(({ value }) => value)).toEqual(['z']);
   });
 
-  it('refuses what it has no room for, and says how to get some', () => {
+  it('writeSibling() rejects a write beyond the sibling limit, and the error explains how to resolve the siblings', () => {
     let set: SiblingSet<number> = noSiblings;
     const write = (number: number, context: Context) =>
       (set = writeSibling(set, { actor: 'a', id: id(number), context, value: number }, { siblings: 3 }));
@@ -143,7 +143,7 @@ describe('a set of siblings', () => {
     expect(set.siblings.map(({ value }) => value)).toEqual([5]);
   });
 
-  it('never gives a dot twice, though its actor forgot the set: a replica that remembers the first would drop the second', () => {
+  it('writeSibling() with `above` does not reuse a dot after the actor has lost its set', () => {
     const first = writeSibling<string>(noSiblings, {
       actor: 'a',
       id: id(1),
@@ -166,7 +166,7 @@ describe('a set of siblings', () => {
     expect(mergeSiblings(deleted, amnesiac).siblings, 'what the counters above prevent').toEqual([]);
   });
 
-  it('says whether one context knows all that another does', () => {
+  it('isWithin() tells whether one context covers every write of another', () => {
     const context = new Map([['a', 2]]);
     expect(isWithin(nothingRead, context)).toBe(true);
     expect(
@@ -189,7 +189,7 @@ describe('a set of siblings', () => {
     ).toBe(false);
   });
 
-  it('brings together at most what each of its actors has let in', () => {
+  it('mergeSiblings() may exceed the sibling limit, after which a delete is allowed but a put that stays above the limit is not', () => {
     const limits = { siblings: 3 };
     const filled = actors.map((actor) => {
       let set: SiblingSet<number> = noSiblings;
@@ -206,7 +206,7 @@ describe('a set of siblings', () => {
     expect(writeSibling(merged, { ...partly, value: undefined }, limits).siblings).toHaveLength(7);
   });
 
-  it.each([0, 1, 2])('remembers at most %i writes where that is the limit, written or merged', (writes) => {
+  it.each([0, 1, 2])('writeSibling() and mergeSiblings() remember at most %i writes if that is the limit', (writes) => {
     const sets = actors.map((actor) => {
       const write = { actor, context: nothingRead, value: 'x' };
       const first = writeSibling<string>(noSiblings, { ...write, id: id(1) }, { writes });
@@ -216,7 +216,7 @@ describe('a set of siblings', () => {
     expect(sets.reduce((a, b) => mergeSiblings(a, b, { writes })).writes).toHaveLength(writes);
   });
 
-  it('refuses a write of which it may have forgotten that it was made', () => {
+  it('writeSibling() rejects a write older than all remembered writes, because it may be a retry', () => {
     let set: SiblingSet<number> = noSiblings;
     const write = (number: number) =>
       (set = writeSibling(set, { actor: 'a', id: id(number), context: set.context, value: number }, { writes: 2 }));

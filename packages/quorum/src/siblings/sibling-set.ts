@@ -141,7 +141,7 @@ export function isWithin(a: Context, b: Context): boolean {
   return true;
 }
 
-/** JSON turns a Map into an empty object. */
+/** Rejects a context that is not a Map. That happens easily, because JSON turns a Map into an empty object. */
 export function checkContext(context: Context): void {
   if (typeof context?.get !== 'function') throw invalid('INVALID_ARGUMENT', 'a context must be a Map', context);
   for (const counter of context.values()) checkAtLeast('a counter of a context', counter, 0);

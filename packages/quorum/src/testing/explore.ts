@@ -1,4 +1,4 @@
-/** Exhaustive tests: every way in which a run can go, one after the other. */
+/** Runs a test exhaustively, once for every possible sequence of choices. */
 import type { Choose } from './replica-model.ts';
 
 interface Wheel {
@@ -6,7 +6,7 @@ interface Wheel {
   readonly options: number;
 }
 
-/** Runs `once` with every sequence of choices there is, like an odometer whose wheels are found on the way. */
+/** Runs `once` with every possible sequence of choices. Each choice is a wheel of an odometer, added when the run first reaches it. */
 export function explore(once: (choose: Choose) => void): void {
   const wheels: Wheel[] = [];
   do {
@@ -19,7 +19,7 @@ export function explore(once: (choose: Choose) => void): void {
   } while (turnOn(wheels));
 }
 
-/** False once every wheel has turned all the way. */
+/** Advances to the next sequence of choices. Returns false if all sequences have been tried. */
 function turnOn(wheels: Wheel[]): boolean {
   for (let last = wheels.at(-1); last !== undefined; last = wheels.at(-1)) {
     last.turned += 1;

@@ -1,6 +1,6 @@
 /**
- * A register for tests, of real acceptors and operations: a counter that every operation raises by one or reads, on a
- * network that reorders, duplicates, loses and refuses, as a seeded generator says.
+ * A test register made of real acceptors and operations. It holds a counter that each operation increments or reads. A seeded
+ * generator makes the network reorder, duplicate, lose and refuse messages.
  */
 import {
   accept,
@@ -43,13 +43,16 @@ export interface RegisterRunOptions {
   /** Chance that a message is lost, delivered twice, or refused. */
   readonly trouble: number;
   readonly random: { next(): number };
-  /** Proposers that make one operation after the other, each from what the one before came to; default: all are strangers. */
+  /**
+   * The number of long-lived proposers, which pass each result as `last` to their next operation. Default 0: each operation has
+   * a new proposer.
+   */
   readonly steady?: number;
   /** The change that an operation makes to the counter; default: adds one, once. */
   readonly change?: (id: Version) => (current: Counter | undefined) => Change<Counter, number>;
 }
 
-/** Adds one, unless this very operation has. */
+/** Returns a change that adds one, unless the operation with this id has already been applied. */
 export function addOnce(id: Version): (current: Counter | undefined) => Change<Counter, number> {
   return (current = { count: 0, memory: noOperations }) => {
     const known = recall(current.memory, id);
@@ -70,7 +73,7 @@ export class RegisterRun {
   readonly observations: Observation[] = [];
   readonly #options: RegisterRunOptions;
   readonly #acceptors = new Map<string, AcceptorState<Counter>>();
-  /** Everything that may happen next; one is drawn at each step. */
+  /** The pending events. Each step runs a random one. */
   readonly #agenda: (() => void)[] = [];
   readonly #steady: readonly Steady[];
   #step = 0;
@@ -82,7 +85,7 @@ export class RegisterRun {
     for (let i = 0; i < options.operations; i += 1) this.#agenda.push(() => this.#begin(i));
   }
 
-  /** Runs until nothing is left to happen. @throws Error when there is no end to it */
+  /** Runs until no event is pending. @throws Error after 100,000 steps */
   run(): void {
     while (this.#agenda.length > 0) {
       this.#step += 1;
@@ -92,7 +95,7 @@ export class RegisterRun {
     }
   }
 
-  /** The counter as an operation on a quiet network finds it. */
+  /** Returns the final counter, as read by one more operation on a network without faults. */
   settled(): Counter | undefined {
     const quiet = new RegisterRun({ ...this.#options, operations: 0, trouble: 0 });
     for (const [voter, state] of this.#acceptors) quiet.#acceptors.set(voter, state);

@@ -1,14 +1,14 @@
 /**
- * A cluster for tests, of real ReadOperations and WriteOperations: replicas that keep the highest version they were sent,
- * and a network that reorders, duplicates, loses and cuts, and fallbacks that keep hints. Everything that may go either way
- * asks `choose`: a test draws, or goes through every way there is.
+ * A test cluster that runs real ReadOperations and WriteOperations. Replicas keep the highest version that they were sent,
+ * fallbacks keep hints, and the network reorders, duplicates, loses and cuts off messages. Every decision comes from `choose`,
+ * so a test can pick at random or explore every possibility.
  */
 import { type Held, type ReadEffect, ReadOperation, type ReadResult } from '../operations/read-operation.ts';
 import type { ReplicaPlan } from '../operations/replica-plan.ts';
 import { type WriteEffect, WriteOperation, type WriteResult } from '../operations/write-operation.ts';
 import { compareVersions, formatVersion, newerOf, type Version } from '../versions/version.ts';
 
-/** Picks one of `options` ways, 0 to `options − 1`; 0 is the quiet one, in which nothing goes wrong. */
+/** Picks a number from 0 to `options − 1`. Choice 0 always means that no fault occurs. */
 export type Choose = (options: number) => number;
 
 /** The fate of a message. A request that is cut is reported as unreachable, before or after it was served. */
@@ -28,7 +28,7 @@ export type Message = Request | { readonly type: 'reply'; readonly deliver: () =
 
 export class Cluster {
   readonly names: readonly string[];
-  /** Servers that own nothing of the key. */
+  /** Servers that are not owners of the key. */
   readonly fallbacks: readonly string[];
   readonly choose: Choose;
   readonly inFlight: Message[] = [];
@@ -85,10 +85,7 @@ export class Cluster {
     return this.names.flatMap(() => rest.splice(this.choose(rest.length), 1));
   }
 
-  /**
-   * The message at `index` meets its fate.
-   * @throws Error when there is no end to messages: two thousand are more than any test's operations need.
-   */
+  /** Applies the fate to the message at `index`. @throws Error after 2,000 messages, which is more than any test needs */
   meet(index: number, fate: Fate): void {
     const message = this.inFlight[index];
     this.#met += 1;
@@ -99,7 +96,7 @@ export class Cluster {
     else if (fate === 'delivered' || fate === 'duplicated') message.deliver();
   }
 
-  /** A refusal is for good: a replica that refused one copy of a request refuses all, and none if it served one. */
+  /** A replica treats all duplicates of a request alike: it either refuses all of them or serves all of them. */
   #serve(request: Request, fate: Fate): void {
     if (fate === 'cut-before') return this.#reply(() => request.fail('unreachable'));
     request.verdict ??= fate === 'refused' ? 'refused' : 'served';
@@ -113,7 +110,7 @@ export class Cluster {
   }
 }
 
-/** The answers given before an operation began: the floor for what it may return. */
+/** The newest versions that were read and acknowledged before an operation began. They are the lower bounds for its result. */
 export interface Floor {
   readonly read: Version | undefined;
   readonly durable: Version | undefined;

@@ -6,7 +6,7 @@ import { compareStamps, maxStampCounter, nextStamp, type Stamp, zeroStamp } from
 
 type Step = { issueAt: number } | { readAt: number } | { merge: Stamp } | { restart: true };
 
-/** Walls that stand still, jump and go backwards; stamps from far ahead and with exhausted counters. */
+/** Wall clock readings that stand still, jump and go backwards, and stamps that are far ahead or have exhausted counters. */
 const wall = fc.oneof(fc.integer({ min: 0, max: 5 }), fc.integer({ min: 0, max: 2_000 }), fc.constant(4.7));
 const stamp = fc.record({
   ms: fc.integer({ min: 0, max: 2_000 }),
@@ -29,7 +29,7 @@ describe('HybridLogicalClock.issue', () => {
     expect(clock.issue(11.9)).toEqual({ ms: 11, counter: 0 });
   });
 
-  it('counts within one millisecond, and while the wall clock is behind', () => {
+  it('increments the counter within one millisecond, and while the wall clock is behind', () => {
     const clock = new HybridLogicalClock();
     expect(clock.issue(10)).toEqual({ ms: 10, counter: 0 });
     expect(clock.issue(10)).toEqual({ ms: 10, counter: 1 });
@@ -43,7 +43,7 @@ describe('HybridLogicalClock.issue', () => {
     expect(clock.issue(11)).toEqual({ ms: 11, counter: 2 });
   });
 
-  it('is after everything issued and heard of before, whatever the wall clock does, across restarts', () => {
+  it('returns a stamp above all issued and merged stamps, whatever the wall clock does, and across restarts', () => {
     fc.assert(
       fc.property(steps, (history) => {
         let clock = new HybridLogicalClock();
@@ -70,8 +70,11 @@ describe('HybridLogicalClock.issue', () => {
     );
   });
 
-  /** Kulkarni et al. 2014, theorem 2: l.f − pt.f is bounded; ours also pays for exhausted counters. */
-  it('is never further ahead than the highest time known, but for borrowed milliseconds', () => {
+  /**
+   * Kulkarni et al. 2014, theorem 2, bounds the lead over physical time. This clock may also borrow milliseconds when its
+   * counter runs out.
+   */
+  it('never runs ahead of the highest known time, except by borrowed milliseconds', () => {
     fc.assert(
       fc.property(steps, (history) => {
         const clock = new HybridLogicalClock();
@@ -97,7 +100,7 @@ describe('HybridLogicalClock.issue', () => {
 });
 
 describe('HybridLogicalClock.merge', () => {
-  it('orders what is written afterwards after what was heard of', () => {
+  it('makes later stamps sort after the merged stamp', () => {
     fc.assert(
       fc.property(wall, stamp, wall, (before, heard, after) => {
         const clock = new HybridLogicalClock();
@@ -110,7 +113,7 @@ describe('HybridLogicalClock.merge', () => {
     );
   });
 
-  it('is not impressed by old stamps, nor by the same one twice', () => {
+  it('ignores older and equal stamps', () => {
     const clock = new HybridLogicalClock({ ms: 10, counter: 5 });
     clock.merge({ ms: 10, counter: 4 });
     clock.merge({ ms: 10, counter: 5 });
@@ -119,8 +122,8 @@ describe('HybridLogicalClock.merge', () => {
   });
 });
 
-describe('the floor', () => {
-  it('keeps a clock set back across a restart from issuing a stamp twice', () => {
+describe('the floor of a HybridLogicalClock', () => {
+  it('prevents duplicate stamps if the wall clock is set back across a restart', () => {
     const earlier = new HybridLogicalClock();
     const issued = [10, 11, 12].map((now) => earlier.issue(now));
     const highWaterMark = { ms: 20, counter: 0 };
@@ -140,16 +143,21 @@ describe('HybridLogicalClock.judge', () => {
 
   it.each<[string, Stamp, Stamp, 'accepted' | 'refused']>([
     ['far behind', { ms: 0, counter: 0 }, zeroStamp, 'accepted'],
-    ['of now', { ms: wallMs, counter: 9 }, zeroStamp, 'accepted'],
+    ['at the current time', { ms: wallMs, counter: 9 }, zeroStamp, 'accepted'],
     ['at the limit', { ms: near, counter: maxStampCounter }, zeroStamp, 'accepted'],
     ['one millisecond beyond the limit', { ms: near + 1, counter: 0 }, zeroStamp, 'refused'],
     ['a minute ahead', { ms: far, counter: 0 }, zeroStamp, 'refused'],
     ['a minute ahead, where a later stamp is known', { ms: far, counter: 0 }, { ms: far, counter: 1 }, 'accepted'],
     ['a minute ahead, known here', { ms: far, counter: 1 }, { ms: far, counter: 1 }, 'accepted'],
     ['right after one that is known', { ms: far, counter: 2 }, { ms: far, counter: 1 }, 'accepted'],
-    ['after it, in a burst', { ms: far, counter: 900 }, { ms: far, counter: 1 }, 'accepted'],
+    ['many counts after a known stamp', { ms: far, counter: 900 }, { ms: far, counter: 1 }, 'accepted'],
     ['after an exhausted counter', { ms: far + 1, counter: 0 }, { ms: far, counter: maxStampCounter }, 'accepted'],
-    ['well ahead of what is known', { ms: far + 2, counter: 0 }, { ms: far, counter: 1 }, 'refused'],
+    [
+      'two milliseconds ahead of the latest known stamp',
+      { ms: far + 2, counter: 0 },
+      { ms: far, counter: 1 },
+      'refused',
+    ],
   ])('a stamp %s', (_, judged, latest, expected) => {
     const clock = new HybridLogicalClock(latest);
     const judge = (): void => clock.judge(judged, wallMs);
@@ -158,14 +166,14 @@ describe('HybridLogicalClock.judge', () => {
     expect(clock.latest, 'judging is not hearing').toEqual(latest);
   });
 
-  it('says how far ahead the stamp is and how far it may be', () => {
+  it('reports the lead of the stamp and the allowed lead in the error', () => {
     const judge = (): void => new HybridLogicalClock().judge({ ms: wallMs + 251, counter: 0 }, wallMs, 250);
     expect(judge).toThrow(QuorumError);
     expect(judge).toThrow("at most 250 ms ahead of this server's clock, got 251 ms");
   });
 
-  /** A server whose clock is far ahead was merged once: nobody who heard of it may be refused because of that. */
-  it('accepts whatever a client issues that follows this clock, behind a merged fast clock', () => {
+  /** After one stamp of a fast clock has been merged, clients that follow the merged clock must not be refused. */
+  it('accepts the stamps of a client that follows this clock, even after this clock has merged a stamp from far ahead', () => {
     const burst = fc.integer({ min: 1, max: 200 });
     fc.assert(
       fc.property(stamp, burst, fc.array(wall, { maxLength: 20 }), (ahead, count, walls) => {
@@ -184,14 +192,14 @@ describe('HybridLogicalClock.judge', () => {
     );
   });
 
-  it('issues nothing that another clock with the same time would refuse', () => {
+  it('accepts a stamp from another clock with the same wall time', () => {
     const clock = new HybridLogicalClock();
     const judge = new HybridLogicalClock();
     const issued = clock.issue(wallMs);
     expect(() => judge.judge(nextStamp(issued), wallMs)).not.toThrow();
   });
 
-  it('tells the time without naming a write: at least the wall clock, and every later stamp is after it', () => {
+  it('read() returns at least the wall time without issuing a stamp, and later stamps sort after the result', () => {
     const clock = new HybridLogicalClock({ ms: 5, counter: 6 });
     expect(clock.read(3)).toEqual({ ms: 5, counter: 6 });
     expect(clock.read(8.9)).toEqual({ ms: 8, counter: 0 });

@@ -69,7 +69,7 @@ export class HybridLogicalClock {
   }
 }
 
-/** Without the time, a clock would count on from 1970, and its writes would lose against all others. */
+/** Rejects a missing time. Otherwise the clock would count up from 1970, and its writes would lose against all others. */
 function wholeMs(wallMs: number): number {
   const ms = Math.trunc(wallMs);
   if (Number.isFinite(ms)) return ms;

@@ -12,7 +12,7 @@ function asNumber(stamp: Stamp): bigint {
 }
 
 describe('compareStamps', () => {
-  it('orders stamps as the 64-bit numbers that they are', () => {
+  it('orders stamps like their 64-bit encodings', () => {
     fc.assert(
       fc.property(stamps, stamps, (a, b) => {
         const [x, y] = [asNumber(a), asNumber(b)];
@@ -21,7 +21,7 @@ describe('compareStamps', () => {
     );
   });
 
-  it('puts zero before everything', () => {
+  it('sorts zeroStamp first', () => {
     fc.assert(
       fc.property(stamps, (stamp) => {
         expect(compareStamps(zeroStamp, stamp)).toBeLessThanOrEqual(0);
@@ -31,7 +31,7 @@ describe('compareStamps', () => {
 });
 
 describe('nextStamp', () => {
-  it('is the very next number, so nothing fits in between', () => {
+  it('adds exactly 1 to the 64-bit encoding', () => {
     fc.assert(
       fc.property(stamps, (stamp) => {
         expect(asNumber(nextStamp(stamp))).toBe(asNumber(stamp) + 1n);
@@ -45,7 +45,7 @@ describe('nextStamp', () => {
 });
 
 describe('isStamp', () => {
-  it('accepts what 48 and 16 bits hold', () => {
+  it('accepts any 48-bit time with any 16-bit counter', () => {
     fc.assert(
       fc.property(stamps, (stamp) => {
         expect(isStamp(stamp)).toBe(true);
@@ -57,7 +57,7 @@ describe('isStamp', () => {
     ['a negative time', { ms: -1, counter: 0 }],
     ['a time of 49 bits', { ms: 2 ** 48, counter: 0 }],
     ['a fraction of a millisecond', { ms: 1.5, counter: 0 }],
-    ['no number', { ms: Number.NaN, counter: 0 }],
+    ['a time of NaN', { ms: Number.NaN, counter: 0 }],
     ['an infinite time', { ms: Number.POSITIVE_INFINITY, counter: 0 }],
     ['a negative counter', { ms: 0, counter: -1 }],
     ['a counter of 17 bits', { ms: 0, counter: 2 ** 16 }],

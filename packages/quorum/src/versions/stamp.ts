@@ -23,7 +23,7 @@ export function compareStamps(a: Stamp, b: Stamp): number {
   if (a && b) {
     const byMs = difference(a.ms, b.ms);
     const order = byMs === 0 ? difference(a.counter, b.counter) : byMs;
-    // NaN would make what is no stamp neither newer nor older than any other.
+    // An invalid stamp gives NaN, and would be neither newer nor older than any other stamp. So it falls through to the error.
     if (!Number.isNaN(order)) return order;
   }
   throw notAStamp(hasNumbers(a) ? b : a);
@@ -34,7 +34,7 @@ function difference(a: number, b: number): number {
   return a === b && a !== undefined ? 0 : a - b;
 }
 
-/** For a stamp that will be counted on from: the text of a number would be joined, not added to. */
+/** Checks a stamp that will be incremented. With a numeric string, `+ 1` would concatenate instead of adding. */
 export function checkStamp(stamp: Stamp): void {
   if (!hasNumbers(stamp)) throw notAStamp(stamp);
 }

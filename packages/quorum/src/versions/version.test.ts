@@ -26,8 +26,8 @@ const maybeVersions = fc.option(versions, { nil: undefined });
 
 const a: Version = { ms: 1, counter: 2, actor: '000000000000000000000000000000aa' };
 
-describe('the order of versions', () => {
-  it('is total: exactly one of less, same and greater, and swapping sides swaps the answer', () => {
+describe('compareVersions', () => {
+  it('is a total order: swapping the arguments flips the sign, and only identical versions are equal', () => {
     fc.assert(
       fc.property(versions, versions, (x, y) => {
         expect(Math.sign(compareVersions(x, y))).toBe(0 - Math.sign(compareVersions(y, x)));
@@ -72,7 +72,7 @@ describe('newerOf', () => {
     );
   });
 
-  it('lets every version win against nothing', () => {
+  it('prefers any version to undefined', () => {
     expect(newerOf(undefined, a)).toBe(a);
     expect(newerOf(a, undefined)).toBe(a);
     expect(newerOf(undefined, undefined)).toBeUndefined();
@@ -80,7 +80,7 @@ describe('newerOf', () => {
 });
 
 describe('sameVersion', () => {
-  it('compares by value, and nothing only with nothing', () => {
+  it('compares by value, and undefined equals only undefined', () => {
     expect(sameVersion(a, { ...a })).toBe(true);
     expect(sameVersion(a, { ...a, counter: 3 })).toBe(false);
     expect(sameVersion(a, undefined)).toBe(false);
@@ -89,7 +89,7 @@ describe('sameVersion', () => {
   });
 });
 
-describe('the text form', () => {
+describe('the text form of a version', () => {
   it('is 12 + 4 hexadecimal digits, a dash and the actor', () => {
     expect(formatVersion(a)).toBe('0000000000010002-000000000000000000000000000000aa');
     expect(formatVersion({ ms: maxStampMs, counter: maxStampCounter, actor: 'f'.repeat(32) })).toBe(
@@ -97,7 +97,7 @@ describe('the text form', () => {
     );
   });
 
-  it('reads back as what was written', () => {
+  it('round-trips through formatVersion() and parseVersion()', () => {
     fc.assert(
       fc.property(versions, (version) => {
         expect(parseVersion(formatVersion(version))).toEqual(version);
@@ -126,14 +126,14 @@ describe('the text form', () => {
     ['a digit that is not hexadecimal', `000000000001000g-${'0'.repeat(32)}`],
     ['quotes around it', `"0000000000010002-${'0'.repeat(32)}"`],
     ['a trailing newline', `0000000000010002-${'0'.repeat(32)}\n`],
-  ])('refuses %s, and says what it got', (_, text) => {
+  ])('parseVersion() rejects %s, and quotes the input in the error', (_, text) => {
     const parse = (): Version => parseVersion(text);
     expect(parse).toThrow(QuorumError);
     expect(parse).toThrow(expect.objectContaining({ code: 'INVALID_VERSION' }));
     expect(parse).toThrow(JSON.stringify(text));
   });
 
-  it('refuses every text that it would not write itself', () => {
+  it('parseVersion() accepts only text that formatVersion() would produce', () => {
     const nearMisses = fc.oneof(fc.string({ maxLength: 60 }), fc.stringMatching(/^[0-9a-fA-F-]{45,53}$/));
     fc.assert(
       fc.property(nearMisses, (text) => {
@@ -150,7 +150,7 @@ describe('the text form', () => {
 });
 
 describe('isVersion', () => {
-  it('accepts what the text form can hold', () => {
+  it('accepts every version that the text form can represent', () => {
     fc.assert(
       fc.property(versions, (version) => {
         expect(isVersion(version)).toBe(true);

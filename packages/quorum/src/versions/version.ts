@@ -24,7 +24,10 @@ export function compareVersions(a: Version, b: Version): number {
   return a.actor < b.actor ? -1 : a.actor > b.actor ? 1 : 0;
 }
 
-/** Refuses what cannot be ordered among versions. It is much cheaper than `isVersion`, which also checks the actor's form. */
+/**
+ * Rejects a value that cannot be compared with versions. This is much cheaper than `isVersion`, which also checks the actor's
+ * format.
+ */
 export function checkVersion(version: Version): void {
   if (!(version && version.ms >= -Infinity && version.counter >= -Infinity && hasActor(version)))
     throw notAVersion(version);
