@@ -30,7 +30,7 @@ export function answerDigests(membership: Membership, digests: readonly Digest[]
   return { digests: digestsWanted(membership, digests), states: fitting(membership, states, random) };
 }
 
-/** Like {@link answerDigests}, for a syn with a summary. The peer gets the groups that this member could not read. */
+/** Like {@link answerDigests}, for a syn with a summary. The peer gets the full states of each group whose summary did not match. */
 export function answerSummary(
   membership: Membership,
   digests: readonly Digest[],
@@ -42,8 +42,8 @@ export function answerSummary(
 }
 
 /**
- * The states that close an exchange of summaries: those that the peer asked for, those that it has sent in an older
- * version, and those that it has left out of a group that still differs.
+ * Returns the states for the ack2 after a summary: states that the peer requested, states that the peer sent in an older
+ * version, and states that the peer left out of a group that still differs.
  */
 export function statesAfterSummary(
   membership: Membership,
@@ -66,7 +66,7 @@ export function statesWanted(membership: Membership, wanted: readonly Digest[]):
   return states;
 }
 
-/** Counts the members that this one does not ask for, only because its table is full. */
+/** Counts the unknown members whose states are not requested only because the table is full. */
 export function countTurnedAway(membership: Membership, shown: readonly Digest[]): number {
   if (membership.hasRoom) return 0;
   const unknown = shown.filter(({ id }) => id !== membership.self.id && membership.record(id) === undefined);
@@ -85,7 +85,7 @@ function isNews(membership: Membership, digest: Digest): boolean {
   return held === undefined || ageAgainst(held, digest) === 'older';
 }
 
-/** As many states as a message holds, each once. Groups stay together, because one that is mended in part still differs. */
+/** Returns as many distinct states as fit into a message. Groups stay together, because a partly updated group would still differ. */
 function withGroups(first: readonly MemberState[], groups: Comparison['differing'], random: Random): MemberState[] {
   return [...new Set([...first, ...sample(random, groups, groups.length).flat()])].slice(0, gossipLimits.states);
 }
@@ -94,7 +94,7 @@ function wants(membership: Membership, { id, generation }: Digest): boolean {
   return membership.record(id) !== undefined || (membership.welcomes(id, generation) && membership.hasRoom);
 }
 
-/** Members that the peer does not know at all, except those that have left. */
+/** Returns the states of the members that the peer's digests omit, except members that have left. */
 function unmentioned(membership: Membership, digests: readonly Digest[]): MemberState[] {
   const mentioned = new Set(digests.map((digest) => digest.id));
   const states = mentioned.has(membership.self.id) ? [] : [membership.self];

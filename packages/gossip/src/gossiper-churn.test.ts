@@ -1,4 +1,4 @@
-/** Members that move, die for good, or outnumber what a message holds. */
+/** Tests members that change their address, members that never return, and tables too large for one message. */
 import { describe, expect, it } from 'vitest';
 import type { GossipEffect } from './api/gossip-effect.ts';
 import type { GossiperOptions } from './api/gossiper-options.ts';
@@ -63,7 +63,7 @@ describe('a member that moves', () => {
     expect(cluster.gossiper('m001').members()).toHaveLength(1);
   });
 
-  it('is answered on its connection if it shows another generation or is not alive', () => {
+  it('gets replies on its own connection, not at its known address, if it shows another generation or is not alive', () => {
     const a = newGossiper();
     const b = stateOf('b', { generation: 2 });
     a.receive('b', tell(b), 0);
@@ -92,21 +92,21 @@ describe('a member that is down', () => {
     expect(a.member('b')?.liveness).toBe('down');
   });
 
-  it('expires, and returns by a later heartbeat but not by old gossip', () => {
+  it('expires after downRetentionMs, and rejoins with a newer heartbeat but not through old gossip', () => {
     const a = observerOfExpiry();
     expect(a.forgotten).toEqual([]);
     expect(a.receive('c', tell(stateOf('b')), 20_000)).toEqual([]);
     expect(a.receive('c', tell(stateOf('b', { heartbeat: 2 })), 20_000)).toMatchObject([{ type: 'member-joined' }]);
   });
 
-  it('can be forgotten for good after it has expired', () => {
+  it('can still be removed permanently with forget() after it has expired', () => {
     const a = observerOfExpiry();
     a.forget('b');
     expect(a.receive('c', tell(stateOf('b', { heartbeat: 2 })), 20_000)).toEqual([]);
     expect(a.tick(21_000)).toEqual([]);
   });
 
-  it('gives its place in a full table to a new member, if no other is down for longer', () => {
+  it('is evicted from a full table for a new member, longest down first', () => {
     const a = newGossiper({ maxMembers: 2 });
     a.receive('c', tell(stateOf('c')), 0);
     tickThrough(a, 0, 10);
@@ -120,7 +120,7 @@ describe('a member that is down', () => {
   });
 
   it.each(protocols)(
-    'vanishes although new members keep coming, with $protocol',
+    'expires from every table although new members keep joining, with $protocol',
     { tags: 'thorough' },
     ({ readsSummaries }) => {
       const cluster = new SimulatedCluster({ seed: 2, members: 60, readsSummaries, gossip: { downRetentionMs: 5000 } });
@@ -138,25 +138,28 @@ describe('a member that is down', () => {
     },
   );
 
-  it.each(protocols)('is found again after a partition that outlasts it and the seed, with $protocol', (protocol) => {
-    const { readsSummaries } = protocol;
-    const cluster = settled({ seed: 3, members: 7, readsSummaries, gossip: { downRetentionMs: 10_000 } });
-    cluster.crash('m001');
-    for (const one of cluster.ids.slice(1, 4)) {
-      for (const other of cluster.ids.slice(4)) {
-        cluster.cut(one, other);
-        cluster.cut(other, one);
+  it.each(protocols)(
+    'is found again after a partition that outlasts downRetentionMs, even if the seed has crashed, with $protocol',
+    (protocol) => {
+      const { readsSummaries } = protocol;
+      const cluster = settled({ seed: 3, members: 7, readsSummaries, gossip: { downRetentionMs: 10_000 } });
+      cluster.crash('m001');
+      for (const one of cluster.ids.slice(1, 4)) {
+        for (const other of cluster.ids.slice(4)) {
+          cluster.cut(one, other);
+          cluster.cut(other, one);
+        }
       }
-    }
-    cluster.runFor(120_000);
-    expect(cluster.running.map((each) => each.members().length)).toEqual([3, 3, 3, 3, 3, 3]);
-    cluster.heal();
-    expect(cluster.runUntil(() => runningAreAlive(cluster), 15_000)).not.toBeNull();
-    expect(cluster.running.map((each) => each.member('m001'))).toEqual(Array(6).fill(undefined));
-  });
+      cluster.runFor(120_000);
+      expect(cluster.running.map((each) => each.members().length)).toEqual([3, 3, 3, 3, 3, 3]);
+      cluster.heal();
+      expect(cluster.runUntil(() => runningAreAlive(cluster), 15_000)).not.toBeNull();
+      expect(cluster.running.map((each) => each.member('m001'))).toEqual(Array(6).fill(undefined));
+    },
+  );
 });
 
-it('a table that is full of running members says that it refuses one that asks to join', () => {
+it('Gossiper refuses a new member with table-full if its table is full of running members', () => {
   const a = newGossiper({ maxMembers: 1 });
   a.receive('b', tell(stateOf('b')), 0);
   expect(a.receive('b', show(stateOf('b'), stateOf('a', { heartbeat: 0 })), 0)).toMatchObject([{ type: 'send' }]);
@@ -211,7 +214,7 @@ describe('the option maxMessageBytes', () => {
     expect(new Set(shown.map(({ id }) => id)).size).toBe(101);
   });
 
-  it('is refused if the member could not tell its own state, by the measure of the transport', () => {
+  it("is rejected if the member's own state does not fit, as measured by sizeOf", () => {
     expect(() => newGossiper({ maxMessageBytes: 100 })).toThrow('option maxMessageBytes needs room');
     const options = { id: 'a', clusterId: 'c1', address: 'a:1', generation: 1, maxMessageBytes: 100 };
     expect(new Gossiper({ random: new SeededRandom(1), sizeOf: () => 100 }, options).id).toBe('a');

@@ -1,4 +1,4 @@
-/** Leaving, forgetting, and that old gossip brings nobody back. */
+/** Tests `leave` and `forget`, and that old gossip never brings a removed member back. */
 import { describe, expect, it } from 'vitest';
 import type { GossiperOptions } from './api/gossiper-options.ts';
 import { Gossiper } from './gossiper.ts';
@@ -27,7 +27,7 @@ function show(...states: MemberState[]): GossipMessage {
 const left = stateOf('b', { heartbeat: 9, status: 'left' });
 
 describe('leave', () => {
-  it('pushes the state at once and for some rounds more, then says that it may stop', () => {
+  it('pushes the left state at once and for a few more rounds, then emits leave-spread', () => {
     const a = newGossiper('a', { fanout: 2 });
     for (const id of ['b', 'c', 'd']) a.receive(id, tell(stateOf(id)), 0);
     a.tick(0);
@@ -45,7 +45,7 @@ describe('leave', () => {
     expect(a.tick(5000)).toEqual([]);
   });
 
-  it('still answers while it spreads, and changes its mind no more', () => {
+  it('still answers peers while leaving, but ignores setStatus(), setAddress() and a second leave()', () => {
     const a = newGossiper('a');
     a.receive('b', tell(stateOf('b')), 0);
     a.leave(100);
@@ -57,7 +57,7 @@ describe('leave', () => {
     ]);
   });
 
-  it('wants to be ticked for its rounds alone, though the others fall silent', () => {
+  it('makes nextTickAt follow only the rounds, even if other members fall silent', () => {
     const a = newGossiper('a');
     for (const id of ['b', 'c', 'd']) a.receive(id, tell(stateOf(id)), 0);
     a.leave(100);
@@ -89,7 +89,7 @@ describe('a member that left', () => {
     for (let now = 1000; now < 60_000; now += 500) expect(a.tick(now)).toEqual([]);
   });
 
-  it('is shown for a while, then gone', () => {
+  it('stays in the table for leftRetentionMs, and is then forgotten', () => {
     const a = observer();
     expect(a.tick(5999)).toEqual([]);
     expect(a.member('b')?.status).toBe('left');
@@ -98,7 +98,7 @@ describe('a member that left', () => {
     expect(a.forgotten).toEqual([{ id: 'b', generation: 1 }]);
   });
 
-  it('comes back by no old gossip, neither before it is gone nor after', () => {
+  it('is not revived by gossip of the same generation, before or after its removal from the table', () => {
     const a = observer();
     for (const now of [2000, 9000]) {
       a.tick(now);
@@ -110,7 +110,7 @@ describe('a member that left', () => {
     expect(answer).toMatchObject({ message: { digests: [] } });
   });
 
-  it('is told as left to those who missed it, long after', () => {
+  it('is still reported as left to peers that missed the leave, after its removal from the table', () => {
     const a = observer();
     a.tick(9000);
     const [answer] = a.receive('c', show(stateOf('b', { heartbeat: 7 }), stateOf('a')), 9500);
@@ -120,7 +120,7 @@ describe('a member that left', () => {
     expect(c.receive('a', tell(left), 100)).toMatchObject([{ type: 'status-changed' }]);
   });
 
-  it('is not passed on to those who never knew it', () => {
+  it('is not gossiped to members that never knew it', () => {
     const a = observer();
     const [answer] = a.receive('n', show(stateOf('n')), 2000);
     expect(answer).toMatchObject({ message: { states: [{ id: 'a' }] } });
@@ -129,7 +129,7 @@ describe('a member that left', () => {
     expect(n.members().map(({ id }) => id)).toEqual(['n']);
   });
 
-  it('learns that it left when it starts again with the same generation', () => {
+  it('gets a generation-conflict if it restarts with the same generation', () => {
     const a = observer();
     a.tick(9000);
     const b = newGossiper('b', { seeds: ['a:1'] });
@@ -139,12 +139,12 @@ describe('a member that left', () => {
     expect(conflict).toEqual([{ type: 'generation-conflict', seen: 1 }]);
   });
 
-  it.each([2000, 9000])('is welcome with a higher generation at %i ms', (now) => {
+  it.each([2000, 9000])('can rejoin with a higher generation at %i ms', (now) => {
     const a = observer();
     a.tick(now);
     a.receive('b', tell(stateOf('b', { generation: 2, heartbeat: 0, status: 'joining' })), now);
     expect(a.member('b')).toMatchObject({ generation: 2, status: 'joining', liveness: 'alive' });
-    // Nothing of its former life buries it later.
+    // The retention time of the earlier leave must not remove the restarted member.
     a.tick(now + 1000);
     a.receive('b', tell(stateOf('b', { generation: 2, heartbeat: 1, status: 'normal' })), now + 5000);
     expect(a.tick(now + 5000)).toMatchObject([{ type: 'send', to: 'b' }]);
@@ -160,7 +160,7 @@ describe('forget', () => {
     return a;
   }
 
-  it('takes the member out, and no gossip up to its generation brings it back', () => {
+  it('removes the member, and ignores gossip about that member up to its generation', () => {
     const a = observer();
     for (const generation of [1, 4]) {
       expect(a.receive('c', tell(stateOf('b', { generation, heartbeat: 10 ** 6 })), 10)).toEqual([]);
@@ -170,7 +170,7 @@ describe('forget', () => {
     expect(a.members().map(({ id }) => id)).toEqual(['a', 'c']);
   });
 
-  it('refuses to talk with it until it shows a higher generation', () => {
+  it('refuses messages from the forgotten member until that member shows a higher generation', () => {
     const a = observer();
     const refusal = [{ type: 'refused', from: 'b', reason: 'forgotten-sender', detail: 'from' }];
     expect(a.receive('b', show(stateOf('b', { generation: 4, heartbeat: 50 })), 10)).toEqual(refusal);
@@ -182,24 +182,24 @@ describe('forget', () => {
     expect(a.receive('b', tell(stateOf('b', { generation: 5 })), 40)).toMatchObject([{ type: 'member-joined' }]);
   });
 
-  it('outlives this run when the caller keeps what is forgotten', () => {
+  it('survives a restart if the caller passes `forgotten` to the new Gossiper', () => {
     const again = newGossiper('a', { generation: 2, forgotten: observer().forgotten });
     expect(again.receive('c', tell(stateOf('b', { generation: 4 }), stateOf('c')), 0)).toMatchObject([
       { type: 'member-joined', member: { id: 'c' } },
     ]);
   });
 
-  it('can be for ever', () => {
+  it('bars every generation if given Number.MAX_SAFE_INTEGER', () => {
     const a = newGossiper('a');
     a.forget('b', Number.MAX_SAFE_INTEGER);
     expect(a.receive('c', tell(stateOf('b', { generation: 999_999 })), 0)).toEqual([]);
   });
 
-  it('has nothing to do for one unknown without a generation', () => {
+  it('does nothing for an unknown member if no generation is given', () => {
     expect(newGossiper('a').forget('b')).toEqual([]);
   });
 
-  it('is not for this member, nor for what is no id or generation', () => {
+  it("rejects this member's own id, an empty id, and an invalid generation", () => {
     const a = newGossiper('a');
     for (const attempt of [
       () => a.forget('a'),

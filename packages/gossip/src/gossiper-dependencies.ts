@@ -4,8 +4,8 @@ import type { Random } from './random.ts';
 export interface GossiperDependencies {
   readonly random: Random;
   /**
-   * True for unknown ids that may become members, for clusters that keep a list. It must follow that list. Default:
-   * all.
+   * Returns true if an unknown id may become a member, for clusters that keep a list of members. The result must follow changes
+   * to that list. Default: all ids.
    */
   readonly admits?: ((id: string) => boolean) | undefined;
   /**

@@ -1,4 +1,4 @@
-/** From silence to suspicion to conviction, and whose fault a silence is. */
+/** Tests how a silent member becomes suspect and then down, and how local trouble delays that. */
 import { describe, expect, it } from 'vitest';
 import type { GossipEffect } from './api/gossip-effect.ts';
 import type { GossiperOptions } from './api/gossiper-options.ts';
@@ -22,10 +22,10 @@ function tell(states: readonly MemberState[], suspects: readonly string[] = []):
   return { type: 'gossip-ack2', clusterId: 'c1', states, suspects };
 }
 
-/** An answer to this member's rounds, so that it believes its own network to be well. */
+/** An ack for this member's rounds, which keeps its local health good. */
 const answer: GossipMessage = { type: 'gossip-ack', clusterId: 'c1', digests: [], states: [], suspects: [] };
 
-/** Ticks every 250 ms in [from, until) while the members given raise their heartbeat every second and answer. */
+/** Ticks every 250 ms in [from, until). Once a second, each `heartbeating` member sends a new heartbeat and an ack. */
 function run(a: Gossiper, from: number, until: number, heartbeating: readonly string[]): Told[] {
   const happened: Told[] = [];
   for (let now = from; now < until; now += 250) {
@@ -60,7 +60,7 @@ describe('a member that falls silent', () => {
     expect(a.phi('b', 70_000)).toBeCloseTo(88.560_095_343, 6);
   });
 
-  it('is down later when others are there to confirm and do not', () => {
+  it('is declared down later if other peers could confirm the suspicion but do not', () => {
     const a = newGossiper();
     run(a, 0, 60_000, ['b', 'c', 'd', 'e']);
     expect(brief(run(a, 60_000, 90_000, ['c', 'd', 'e']))).toEqual(['63000 member-suspected b', '75000 member-down b']);
@@ -74,7 +74,7 @@ describe('a member that falls silent', () => {
     expect(brief(run(a, 20_000, 60_000, others))).toEqual(['23000 member-suspected b', '47000 member-down b']);
   });
 
-  it('is down the earlier, the more distinct peers suspect it too', () => {
+  it('is declared down sooner with each distinct peer that confirms the suspicion', () => {
     const downAt = [0, 1, 2, 3].map((confirmations) => {
       const a = newGossiper();
       run(a, 0, 60_000, ['b', 'c', 'd', 'e']);
@@ -92,7 +92,7 @@ describe('a member that falls silent', () => {
     expect(downAt).toEqual([75_000, 70_000, 67_250, 65_000]);
   });
 
-  it('is not confirmed by strangers, by itself, or by one peer under two words', () => {
+  it('is not declared down sooner by confirmations from unknown senders or from the suspect itself', () => {
     const a = newGossiper();
     run(a, 0, 60_000, ['b', 'c', 'd', 'e']);
     run(a, 60_000, 64_000, ['c', 'd', 'e']);
@@ -110,7 +110,7 @@ describe('a member that falls silent', () => {
     expect(a.receive('c', tell([stateOf('b', 61)]), now + 100)).toEqual([]);
   });
 
-  it('is named to the others while suspect and down, and no more when alive', () => {
+  it('is listed in the suspects of outgoing messages while suspect or down, but not once alive again', () => {
     const a = newGossiper();
     run(a, 0, 60_000, ['b', 'c']);
     const named = (now: number): unknown => {
@@ -127,7 +127,7 @@ describe('a member that falls silent', () => {
     expect(named(80_200)).toEqual([]);
   });
 
-  it('convicts one known only by hearsay that never stirs, without accusing it before', () => {
+  it('is declared down without a member-suspected event if known only by hearsay and never seen alive', () => {
     const a = newGossiper();
     const happened = run(a, 0, 1000, ['c']);
     a.receive('c', tell([stateOf('ghost', 9)]), 1000);
@@ -136,8 +136,8 @@ describe('a member that falls silent', () => {
   });
 });
 
-describe('a pause of the own process', () => {
-  it.each([3000, 30_000, 3_600_000])('of %i ms convicts no member', (pause) => {
+describe('a pause of the local process', () => {
+  it.each([3000, 30_000, 3_600_000])('of %i ms makes no member suspect or down', (pause) => {
     const a = newGossiper();
     const peers = ['b', 'c', 'd'];
     run(a, 0, 60_000, peers);
@@ -156,7 +156,7 @@ describe('a pause of the own process', () => {
     expect(brief(run(a, 93_000, 93_500, ['b']))).toEqual(['93250 member-suspected c']);
   });
 
-  it('does not shorten the time in which a suspect can defend itself', () => {
+  it('does not shorten the time that a suspect has to refute the suspicion', () => {
     const a = newGossiper();
     run(a, 0, 60_000, ['b', 'c']);
     run(a, 60_000, 64_000, ['c']);
@@ -167,7 +167,7 @@ describe('a pause of the own process', () => {
     expect(down?.at).toBeGreaterThanOrEqual(164_000 + 11_250);
   });
 
-  it.each(['tick', 'message'])('is one sign of own trouble, whether it ends in a %s', (end) => {
+  it.each(['tick', 'message'])('worsens localHealth by only one, if a %s ends the pause', (end) => {
     const a = newGossiper();
     run(a, 0, 60_000, ['b', 'c', 'd']);
     if (end === 'message') a.receive('b', answer, 100_000);
@@ -177,7 +177,7 @@ describe('a pause of the own process', () => {
 });
 
 describe('local health', () => {
-  it('falls with ticks that come late, and recovers with answered rounds', () => {
+  it('worsens with late ticks, and recovers with answered rounds', () => {
     const a = newGossiper();
     run(a, 0, 10_000, ['b', 'c']);
     for (const now of [11_600, 13_200, 14_800]) {
@@ -192,7 +192,7 @@ describe('local health', () => {
     expect(a.localHealth).toBe(0);
   });
 
-  it('falls when no peer answers, so that the one cut off is slow to blame the others', () => {
+  it('worsens when no peer answers, so that an isolated member is slow to suspect the others', () => {
     const a = newGossiper();
     run(a, 0, 60_000, ['b', 'c', 'd']);
     const happened = run(a, 60_000, 120_000, []);
@@ -202,7 +202,7 @@ describe('local health', () => {
     expect(a.localHealth).toBe(4);
   });
 
-  it('does not fall because one member fell silent', () => {
+  it('does not worsen if only one member falls silent', () => {
     const a = newGossiper();
     run(a, 0, 60_000, ['b']);
     run(a, 60_000, 80_000, []);
@@ -213,7 +213,7 @@ describe('local health', () => {
     expect(c.localHealth).toBe(0);
   });
 
-  it('falls when peers suspect this member', () => {
+  it('worsens when peers suspect this member', () => {
     const a = newGossiper();
     run(a, 0, 10_000, ['b', 'c']);
     a.receive('b', tell([], ['a']), 10_000);

@@ -1,4 +1,4 @@
-/** Bounded messages, bounded memory, and that no message whatever harms the one who receives it. */
+/** Tests that messages and memory stay bounded, and that no message can harm its receiver. */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { GossiperOptions } from './api/gossiper-options.ts';
@@ -36,7 +36,7 @@ function onlyMessage(effects: ReturnType<Gossiper['tick']>): GossipMessage {
 }
 
 describe('a table larger than a message', () => {
-  it('is shown in random parts, the own version always among them, and whole within some rounds', () => {
+  it("is sent as random samples of digests, each with the sender's own digest, that cover every member within 40 rounds", () => {
     const a = newGossiper();
     populate(a, 1000);
     const shown = new Set<string>();
@@ -48,11 +48,11 @@ describe('a table larger than a message', () => {
       expect(ids[0]).toBe('a');
       for (const id of ids) shown.add(id);
     }
-    // Each round misses a member with probability 0.745: after 40, one of 128,000 is still missing.
+    // A round misses a given member with probability 0.745, so 40 rounds miss that member with probability 1 in 128,000.
     expect(shown.size).toBe(1001);
   });
 
-  it('is answered with as many states as fit, the own one always among them', () => {
+  it("fills each ack with as many states as fit, always including the sender's own state", () => {
     const a = newGossiper();
     populate(a, 1000);
     const syn: GossipMessage = { type: 'gossip-syn', clusterId: 'c1', digests: [], suspects: [] };
@@ -67,7 +67,7 @@ describe('a table larger than a message', () => {
     expect(told.size).toBe(1001);
   });
 
-  it('is not volunteered to a peer whose list may be a part of its own', () => {
+  it('sends no unrequested states to a peer whose full list of digests may be only a sample', () => {
     const a = newGossiper();
     populate(a, 300);
     const digests = Array.from({ length: 256 }, (_, index) => ({ id: `m${index}`, generation: 1, heartbeat: 1 }));
@@ -75,7 +75,7 @@ describe('a table larger than a message', () => {
     expect(ack).toMatchObject({ digests: [], states: [] });
   });
 
-  it('names at most as many suspects as fit', () => {
+  it('lists at most gossipLimits.suspects suspects in a message', () => {
     const a = newGossiper();
     populate(a, 200);
     populate(a, 200, 2);
@@ -87,7 +87,7 @@ describe('a table larger than a message', () => {
 });
 
 describe('a table that is full', () => {
-  it('takes in news of those it knows and turns the unknown away, saying so once', () => {
+  it('still updates known members, and refuses the unknown members of a message with one table-full effect', () => {
     const a = newGossiper({ maxMembers: 2 });
     a.receive('b', tell([stateOf('b'), stateOf('c')]), 0);
     expect(a.receive('b', tell([stateOf('x'), stateOf('b', 2), stateOf('y')]), 10)).toEqual([
@@ -96,7 +96,7 @@ describe('a table that is full', () => {
     expect(a.members().map(({ id, heartbeat }) => `${id} ${heartbeat}`)).toEqual(['a 0', 'b 2', 'c 1']);
   });
 
-  it('does not ask for those it has no room for', () => {
+  it('does not request the states of unknown members', () => {
     const a = newGossiper({ maxMembers: 1 });
     a.receive('b', tell([stateOf('b')]), 0);
     const digests = [{ id: 'x', generation: 1, heartbeat: 1 }];
@@ -104,7 +104,7 @@ describe('a table that is full', () => {
     expect(ack).toMatchObject({ digests: [] });
   });
 
-  it('holds 1024 members by default against ten thousand invented ones', () => {
+  it('stops at 1024 other members by default when a peer invents 10,000', () => {
     const a = newGossiper();
     populate(a, 10_000);
     expect(a.members().length).toBe(1025);
@@ -112,7 +112,7 @@ describe('a table that is full', () => {
   });
 });
 
-/** Values chosen to break what reads them. */
+/** Values that are likely to break a validator. */
 const hostileValue = fc.oneof(
   fc.anything({ withBigInt: true, withDate: true, withMap: true, withNullPrototype: true, withSparseArray: true }),
   fc.constantFrom<unknown>(
@@ -148,7 +148,7 @@ const fieldPaths = [
   ...['id', 'generation', 'heartbeat', 'status', 'address'].map((name) => ['states', '0', name]),
 ];
 
-/** An honest message that brings a new member, in which one field, anywhere, is replaced. */
+/** Returns a valid message that introduces a new member, with the field at `path` replaced by `value`. */
 function spoil(type: string, path: readonly string[], value: unknown): GossipMessage {
   const news = { ...stateOf('new'), generation: 3 };
   const message = {
@@ -164,7 +164,7 @@ function spoil(type: string, path: readonly string[], value: unknown): GossipMes
   return message as unknown as GossipMessage;
 }
 
-describe('whatever comes in', () => {
+describe('Gossiper.receive with hostile input', () => {
   function victim(): Gossiper {
     const a = newGossiper();
     a.tick(0);
@@ -172,7 +172,7 @@ describe('whatever comes in', () => {
     return a;
   }
 
-  it('never throws, and a message refused changes nothing', { tags: 'thorough' }, () => {
+  it('never throws, and changes nothing when it refuses a message', { tags: 'thorough' }, () => {
     const types = fc.constantFrom('gossip-syn', 'gossip-ack', 'gossip-ack2');
     let refusals = 0;
     fc.assert(
@@ -192,13 +192,13 @@ describe('whatever comes in', () => {
     expect(refusals).toBeGreaterThan(500);
   });
 
-  it('would otherwise have brought a new member', () => {
+  it('accepts the unspoiled test message, which adds a new member', () => {
     const a = victim();
     const message = spoil('gossip-ack2', ['suspects'], []);
     expect(a.receive('b', message, 20)).toMatchObject([{ type: 'member-joined', member: { id: 'new' } }]);
   });
 
-  it('is refused when it is no message at all', () => {
+  it('refuses a value that is not a message as malformed', () => {
     const a = victim();
     const before = a.members();
     fc.assert(
@@ -210,7 +210,7 @@ describe('whatever comes in', () => {
     expect(a.members()).toEqual(before);
   });
 
-  it('is refused from a sender that is none, or that is this very member', () => {
+  it('refuses a message whose sender id is invalid or is the id of this member', () => {
     const a = victim();
     const message = tell([stateOf('new')]);
     for (const from of [undefined, 7, '', 'x'.repeat(65), '\ud800', {}] as unknown as string[]) {
@@ -222,7 +222,7 @@ describe('whatever comes in', () => {
     expect(a.member('new')).toBeUndefined();
   });
 
-  it('leaves the built-in objects alone', () => {
+  it('accepts ids such as __proto__ without polluting prototypes', () => {
     const a = victim();
     const names = ['__proto__', 'constructor', 'toString', 'hasOwnProperty'];
     a.receive('b', tell(names.map((name) => stateOf(name))), 20);
@@ -239,7 +239,7 @@ describe('whatever comes in', () => {
     expect(({} as Record<string, unknown>)['generation']).toBeUndefined();
   });
 
-  it('keeps no hold on objects that the sender may still change', () => {
+  it('copies states, so that later changes by the sender have no effect', () => {
     const a = victim();
     const state = { ...stateOf('new') };
     a.receive('b', tell([state]), 20);

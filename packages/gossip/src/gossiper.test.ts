@@ -18,7 +18,7 @@ function stateOf(id: string, change: Partial<MemberState> = {}): MemberState {
   return { id, generation: 1, heartbeat: 1, status: 'normal', address: `${id}:1`, ...change };
 }
 
-/** States as a peer sends them. */
+/** Returns an ack2 message that carries these states. */
 function tell(...states: MemberState[]): GossipMessage {
   return { type: 'gossip-ack2', clusterId: 'c1', states, suspects: [] };
 }
@@ -31,7 +31,7 @@ function told(effects: readonly GossipEffect[]): GossipEffect[] {
   return effects.filter((effect) => effect.type !== 'send');
 }
 
-/** Runs the exchange that `first` opens with `second` to its end and returns all that happened but the sending. */
+/** Runs a whole exchange from `first` to `second`, and returns all effects except `send`. */
 function exchange(first: Gossiper, second: Gossiper, now: number): GossipEffect[] {
   const happened: GossipEffect[] = [];
   const queue = sent(first.tick(now)).filter(({ address }) => address === `${second.id}:1`);
@@ -46,7 +46,7 @@ function exchange(first: Gossiper, second: Gossiper, now: number): GossipEffect[
 }
 
 describe('an exchange', () => {
-  it('opens at the seed, whose id is not known yet, with the own version', () => {
+  it("starts with a syn to the address of the seed, carrying the sender's own digest", () => {
     const effects = newGossiper('a', { seeds: ['b:1'] }).tick(1000);
     expect(effects).toEqual([
       {
@@ -63,7 +63,7 @@ describe('an exchange', () => {
     ]);
   });
 
-  it('is not opened with itself, should it be its own seed', () => {
+  it("is not started with a seed that is the member's own address", () => {
     expect(newGossiper('a', { seeds: ['a:1'] }).tick(1000)).toEqual([]);
   });
 
@@ -80,7 +80,7 @@ describe('an exchange', () => {
     expect(versions(b)).toEqual(versions(a));
   });
 
-  it('names what it wants by the version it has, and sends no third message when nothing is wanted', () => {
+  it('requests states by the locally known versions, and omits the ack2 if nothing was requested', () => {
     const a = newGossiper('a');
     a.receive('b', tell(stateOf('b', { heartbeat: 3 })), 0);
     const syn: GossipMessage = {
@@ -106,12 +106,12 @@ describe('an exchange', () => {
     expect(a.receive('b', ack, 20)).toEqual([]);
   });
 
-  it('answers a stranger on the connection that it used', () => {
+  it('replies to an unknown sender on the connection that the sender used', () => {
     const syn: GossipMessage = { type: 'gossip-syn', clusterId: 'c1', digests: [], suspects: [] };
     expect(newGossiper('a').receive('stranger', syn, 0)).toMatchObject([{ to: 'stranger', address: null }]);
   });
 
-  it('ends in the same table in whatever order, and however often, states come in', () => {
+  it('produces the same table however the states are reordered or repeated', () => {
     const anyState = fc.record({
       id: fc.constantFrom('b', 'c'),
       generation: fc.integer({ min: 1, max: 3 }),
@@ -139,8 +139,8 @@ describe('an exchange', () => {
   });
 });
 
-describe('news of a member', () => {
-  it('is no sign of life if its sender suspects that member', () => {
+describe('a received member state', () => {
+  it('does not count as a sign of life if the sender suspects that member', () => {
     const gossiper = newGossiper('a');
     gossiper.receive('b', tell(stateOf('b'), stateOf('c')), 0);
     gossiper.receive('b', { ...tell(stateOf('c', { heartbeat: 50 })), suspects: ['c'] }, 100);
@@ -149,13 +149,13 @@ describe('news of a member', () => {
     expect(gossiper.member('c')?.liveness).toBe('alive');
   });
 
-  it('is its joining, alive if it speaks for itself', () => {
+  it('emits member-joined with liveness alive if the new member sent the state itself', () => {
     expect(newGossiper('a').receive('b', tell(stateOf('b')), 500)).toEqual([
       { type: 'member-joined', member: { ...stateOf('b'), liveness: 'alive', lastHeardAt: 500 } },
     ]);
   });
 
-  it('is only hearsay from another, until its heartbeat is seen to rise', () => {
+  it('leaves a new member suspect if another member sent the state, until the heartbeat rises', () => {
     const a = newGossiper('a');
     const [joined] = a.receive('b', tell(stateOf('c')), 500);
     expect(joined).toMatchObject({ type: 'member-joined', member: { id: 'c', liveness: 'suspect' } });
@@ -164,7 +164,7 @@ describe('news of a member', () => {
     ]);
   });
 
-  it('is a change of status or address, and nothing when only the heartbeat rose', () => {
+  it('emits status-changed or address-changed, but no event if only the heartbeat rose', () => {
     const a = newGossiper('a');
     a.receive('b', tell(stateOf('b', { status: 'joining' })), 0);
     expect(a.receive('b', tell(stateOf('b', { heartbeat: 2, status: 'joining' })), 1000)).toEqual([]);
@@ -176,7 +176,7 @@ describe('news of a member', () => {
     ]);
   });
 
-  it('is a restart when its generation rose, though its heartbeat is lower', () => {
+  it('emits member-restarted for a higher generation, even with a lower heartbeat', () => {
     const a = newGossiper('a');
     a.receive('b', tell(stateOf('b', { heartbeat: 900 })), 0);
     expect(a.receive('b', tell(stateOf('b', { generation: 2, heartbeat: 0 })), 1000)).toMatchObject([
@@ -186,7 +186,7 @@ describe('news of a member', () => {
     expect(a.member('b')).toMatchObject({ generation: 2, heartbeat: 0 });
   });
 
-  it('is told at the address where it is now', () => {
+  it('with a new address redirects later messages to that address', () => {
     const a = newGossiper('a');
     a.receive('b', tell(stateOf('b')), 0);
     a.receive('b', tell(stateOf('b', { heartbeat: 2, address: 'b:2' })), 10);
@@ -194,8 +194,8 @@ describe('news of a member', () => {
   });
 });
 
-describe('the own state', () => {
-  it('rises every heartbeat interval and at every change, and a late round is not made up for', () => {
+describe("a Gossiper's own state", () => {
+  it('gets a higher heartbeat in each round and at each change, without catching up on missed rounds', () => {
     const a = newGossiper('a');
     const heartbeats = [0, 250, 999, 1000, 1999, 2000, 7000, 7001, 8000].map((now) => {
       a.tick(now);
@@ -208,7 +208,7 @@ describe('the own state', () => {
     expect(a.member('a')).toMatchObject({ heartbeat: 7, status: 'leaving', address: 'a:9', liveness: 'alive' });
   });
 
-  it('wants to be ticked when the next round is due, and earlier when a member becomes suspect', () => {
+  it('nextTickAt is the time of the next round, or earlier if a member is about to become suspect', () => {
     const a = newGossiper('a', { heartbeatIntervalMs: 1000 });
     a.tick(100);
     expect(a.nextTickAt).toBe(1100);
@@ -218,14 +218,14 @@ describe('the own state', () => {
     expect(a.nextTickAt).toBeCloseTo(100 + 3806, 0);
   });
 
-  it('refuses what is no status, no address', () => {
+  it('setStatus() rejects left, and setAddress() rejects an empty address', () => {
     const a = newGossiper('a');
     expect(() => a.setStatus('left' as 'normal')).toThrow('status needs joining, normal or leaving, got left');
     expect(() => a.setAddress('')).toThrow(expect.objectContaining({ code: 'INVALID_ARGUMENT' }));
   });
 });
 
-describe('a member of which a peer knows a later state', () => {
+describe('a Gossiper that hears of a later state under its own id', () => {
   const syn = (generation: number, heartbeat: number): GossipMessage => ({
     type: 'gossip-syn',
     clusterId: 'c1',
@@ -234,12 +234,16 @@ describe('a member of which a peer knows a later state', () => {
   });
 
   it.each([
-    ['a version of a higher generation', syn(3, 0), 3],
-    ['a version of its generation ahead of its heartbeat', syn(2, 2), 2],
+    ['a digest with a higher generation', syn(3, 0), 3],
+    ['a digest with the same generation and a higher heartbeat', syn(2, 2), 2],
     ['a state of a higher generation', tell(stateOf('a', { generation: 9 })), 9],
-    ['a state of its generation ahead of its heartbeat', tell(stateOf('a', { generation: 2, heartbeat: 50 })), 2],
     [
-      'such a state within an answer that also asks for states',
+      'a state with the same generation and a higher heartbeat',
+      tell(stateOf('a', { generation: 2, heartbeat: 50 })),
+      2,
+    ],
+    [
+      'a state with a higher generation in an ack that also requests states',
       {
         type: 'gossip-ack',
         clusterId: 'c1',
@@ -249,8 +253,8 @@ describe('a member of which a peer knows a later state', () => {
       } satisfies GossipMessage,
       9,
     ],
-    ['a state that has left', tell(stateOf('a', { generation: 2, heartbeat: 0, status: 'left' })), 2],
-  ])('has to stop at %s', (_, message, seen) => {
+    ['a state with the status left', tell(stateOf('a', { generation: 2, heartbeat: 0, status: 'left' })), 2],
+  ])('emits generation-conflict and goes silent on %s', (_, message, seen) => {
     const a = newGossiper('a', { generation: 2 });
     a.tick(0);
     expect(a.receive('b', message, 10)).toEqual([{ type: 'generation-conflict', seen }]);
@@ -259,7 +263,7 @@ describe('a member of which a peer knows a later state', () => {
     expect(a.nextTickAt).toBe(Number.POSITIVE_INFINITY);
   });
 
-  it('keeps gossiping if that state is an older one of its own, or has an impossible generation', () => {
+  it('keeps gossiping if the state is not newer than its own, or has an impossible generation', () => {
     const a = newGossiper('a', { generation: 2 });
     a.tick(0);
     a.receive('b', syn(1, 500), 10);
@@ -269,8 +273,8 @@ describe('a member of which a peer knows a later state', () => {
   });
 });
 
-describe('the view', () => {
-  it('is sorted by id, with this member in its place', () => {
+describe('Gossiper', () => {
+  it('members() is sorted by id, and includes this member', () => {
     const m = newGossiper('m');
     m.receive('z', tell(stateOf('z'), stateOf('B'), stateOf('n'), stateOf('__proto__')), 0);
     expect(m.members().map(({ id }) => id)).toEqual(['B', '__proto__', 'm', 'n', 'z']);
@@ -281,7 +285,7 @@ describe('the view', () => {
     ).toEqual(['z']);
   });
 
-  it('is a snapshot', () => {
+  it('member() returns a snapshot, or undefined for an unknown id', () => {
     const a = newGossiper('a');
     a.receive('b', tell(stateOf('b')), 0);
     const before = a.member('b');
@@ -291,14 +295,14 @@ describe('the view', () => {
     expect(a.phi('nobody', 99)).toBe(0);
   });
 
-  it('admits only whom the caller does', () => {
+  it('adds only the members that admits() allows', () => {
     const options = { id: 'a', clusterId: 'c1', address: 'a:1', generation: 1 };
     const a = new Gossiper({ random: new SeededRandom(1), admits: (id) => id === 'b' }, options);
     a.receive('b', tell(stateOf('b'), stateOf('c')), 0);
     expect(a.members().map(({ id }) => id)).toEqual(['a', 'b']);
   });
 
-  it('begins at other seeds once it is told so', () => {
+  it('contacts the new seeds after setSeeds()', () => {
     const a = newGossiper('a', { seeds: ['b:1'] });
     a.setSeeds(['c:1']);
     expect(sent(a.tick(1000)).map(({ address }) => address)).toEqual(['c:1']);

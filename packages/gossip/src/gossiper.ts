@@ -60,7 +60,7 @@ export class Gossiper {
   #nextRoundAt = Number.NEGATIVE_INFINITY;
   /** When this member's state last advanced. */
   #renewedAt = 0;
-  /** Live members that the current round asked. */
+  /** The number of live members that the current round contacted. */
   #asked = 0;
   /** Replies since the current round began. */
   #answers = 0;
@@ -68,7 +68,10 @@ export class Gossiper {
   #leaveRoundsToGo = 0;
   readonly #counters = new GossipCounters();
   #seeds: Seeds;
-  /** While true, rounds do not raise the heartbeat. The others then report this member down, but it still hears of them. */
+  /**
+   * While true, rounds do not raise the heartbeat. The other members then report this member down, but it still receives their
+   * gossip.
+   */
   holdsHeartbeat = false;
 
   /** @throws GossipError `INVALID_OPTION` */
@@ -118,7 +121,7 @@ export class Gossiper {
     return views.sort((a, b) => (a.id < b.id ? -1 : 1));
   }
 
-  /** One member; undefined if it is not known, or not any more. */
+  /** Returns the view of one member, or undefined if the member is not in the table. */
   member(id: string): MemberView | undefined {
     if (id === this.id) return this.#viewOfSelf();
     const record = this.#membership.record(id);
@@ -256,7 +259,7 @@ export class Gossiper {
     for (const { liveness } of this.#membership.others) liveness.excuse(pausedMs, now);
   }
 
-  /** A member that leaves judges no silence, because it no longer asks any other. */
+  /** A leaving member does no failure detection, because it no longer asks other members for their states. */
   get #isJudging(): boolean {
     return this.#activity === 'gossiping';
   }

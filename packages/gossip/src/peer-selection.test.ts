@@ -37,7 +37,7 @@ function frequencies(others: readonly MemberRecord[], seeds: readonly string[], 
 }
 
 describe('choosePeers', () => {
-  it('draws members held alive evenly, as many as the fan-out', () => {
+  it('picks `fanout` live members uniformly', () => {
     const others = ['b', 'c', 'd', 'e', 'f'].map((id) => recordOf(id, 'alive'));
     const counts = frequencies(others, [], 2);
     for (const { state } of others) expect(counts.get(state.address)).toBeCloseTo(0.4, 1);
@@ -45,14 +45,14 @@ describe('choosePeers', () => {
     expect([peers.length, alive]).toEqual([2, 2]);
   });
 
-  it('asks a suspected member in every round, and expects no answer of it', () => {
+  it('picks a suspect in every round, but does not count the suspect as alive', () => {
     const others = [recordOf('b', 'alive'), recordOf('s', 'suspect')];
     expect(frequencies(others, [], 1).get('s:1')).toBe(frequencies([recordOf('s', 'suspect')], [], 1).get('s:1'));
     const { alive } = choosePeers(others, [], 5, new SeededRandom(3));
     expect(alive).toBe(1);
   });
 
-  it('tries one that is down with probability down / (reachable + 1)', () => {
+  it('picks a down member with probability down / (reachable + 1)', () => {
     const down = ['x', 'y'].map((id) => recordOf(id, 'down'));
     const counts = frequencies(
       [recordOf('b', 'alive'), recordOf('c', 'alive'), recordOf('d', 'alive'), ...down],
@@ -69,7 +69,7 @@ describe('choosePeers', () => {
     expect(frequencies(others, ['s:1'], 2).get('s:1')).toBeCloseTo(1 / 4, 1);
   });
 
-  it('needs no extra seed when one is among the members drawn, and knows its id', () => {
+  it('adds no seed if a chosen member is a seed, and fills in the id of a known seed', () => {
     const others = [recordOf('b', 'alive'), recordOf('s', 'down')];
     expect(choosePeers([recordOf('b', 'alive')], ['b:1'], 1, new SeededRandom(1)).peers).toEqual<Peer[]>([
       { id: 'b', address: 'b:1' },
@@ -86,7 +86,7 @@ describe('choosePeers', () => {
     ).toBe(true);
   });
 
-  it('tries seeds that were never heard, however many others are seeds too and can be reached', () => {
+  it('prefers seeds with no known member at their address, even if other seeds are reachable', () => {
     const others = [recordOf('b', 'alive'), recordOf('c', 'alive')];
     const counts = frequencies(others, ['b:1', 'c:1', 'x:1', 'y:1'], 2);
     expect((counts.get('x:1') ?? 0) + (counts.get('y:1') ?? 0)).toBeCloseTo(1, 1);
@@ -94,7 +94,7 @@ describe('choosePeers', () => {
     expect(one.get('x:1')).toBeCloseTo(1 / 3, 1);
   });
 
-  it('leaves those alone that have left', () => {
+  it('never picks a member that has left', () => {
     expect(choosePeers([recordOf('b', 'down', true)], [], 3, new SeededRandom(1))).toEqual({ peers: [], alive: 0 });
   });
 

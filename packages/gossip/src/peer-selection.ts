@@ -15,7 +15,7 @@ import type { MemberRecord } from './members/member-record.ts';
 import type { Membership } from './members/membership.ts';
 import { pickOne, type Random, sample } from './random.ts';
 
-/** Where to send. The id of a seed is unknown until it answers. */
+/** The destination of a message. The id of a seed is unknown until the seed answers. */
 export interface Peer {
   readonly id: string | null;
   readonly address: string;
@@ -24,7 +24,7 @@ export interface Peer {
 /** The peers of one round, each once. */
 export interface RoundPeers {
   readonly peers: readonly Peer[];
-  /** How many of them are believed alive, so that their replies are expected. */
+  /** The number of peers that are believed alive, and so are expected to reply. */
   readonly alive: number;
 }
 
@@ -49,7 +49,7 @@ export class Seeds {
   }
 }
 
-/** The seeds that have no known member at their address, or else all. */
+/** Returns the seeds that have no known member at their address, or all seeds if every seed is known. */
 export function seedCandidates(others: readonly MemberRecord[], seeds: readonly string[]): readonly string[] {
   const heard = new Set(others.map(({ state }) => state.address));
   const unheard = seeds.filter((seed) => !heard.has(seed));
@@ -62,7 +62,7 @@ export function seedCandidates(others: readonly MemberRecord[], seeds: readonly 
  */
 export function chooseExpired(expired: ExpiredMembers, reachable: number, random: Random): Peer | undefined {
   if (random.next() >= 1 / (reachable + 1)) return undefined;
-  // Recent ones are more likely, so that thousands of dead members do not hide the other side of a partition.
+  // Recently expired members are more likely, so that thousands of dead members do not hide the other side of a partition.
   const draw = random.next();
   return expired.list().at(-1 - Math.floor(draw * draw * draw * expired.size));
 }

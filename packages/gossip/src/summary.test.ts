@@ -25,7 +25,7 @@ describe('a summary', () => {
     expect(tableOf(3).summarize()).toEqual([{ hash: 142_752_273_225_451, digits: [4, 5, 6, 0] }]);
   });
 
-  it.each([-3, -1, 0, 1, 4])('tells a heartbeat that differs by %i', (lead) => {
+  it.each([-3, -1, 0, 1, 4])('decodes a heartbeat that differs by %i', (lead) => {
     const { newer, differing } = tableOf(300).compare(tableOf(300, { heartbeat: 107 + lead }).summarize());
     expect(differing).toEqual([]);
     expect(newer.map(({ id, heartbeat }) => [id, heartbeat])).toEqual(lead > 0 ? [['m7', 107 + lead]] : []);
@@ -40,13 +40,13 @@ describe('a summary', () => {
     { status: 'leaving', heartbeat: 108 },
     { address: 'moved:1', heartbeat: 108 },
     { status: 'left' },
-  ])('guesses nothing from %o, and only that group differs', (change) => {
+  ])('infers no state from the change %o, and marks only the affected group as differing', (change) => {
     const { newer, differing } = tableOf(300).compare(tableOf(300, change).summarize());
     expect(newer).toEqual([]);
     expect(differing.map((group) => group.some(({ id }) => id === 'm7'))).toEqual([true]);
   });
 
-  it('can be read although the other table, with one more member, has one more group', () => {
+  it("can be compared even if one extra member gives the peer's summary one more group", () => {
     const theirs = tableOf(128).summarize();
     expect([tableOf(127).summarize().length, theirs.length]).toEqual([2, 3]);
     expect(tableOf(127).compare(theirs).differing.length).toBe(1);
@@ -60,7 +60,7 @@ describe('a summary', () => {
     ['malformed', 'summary[0].digits', [{ hash: 0 }]],
     ['oversized', 'summary[0].digits', [{ hash: 0, digits: new Array(1025).fill(0) }]],
     ['malformed', 'summary[0].digits[1]', [{ hash: 0, digits: [7, 8] }]],
-  ])('is refused as %s for its %s', (reason, detail, summary) => {
+  ])('is refused as %s if the field %s is invalid', (reason, detail, summary) => {
     const syn = { type: 'gossip-syn', clusterId: 'c', digests: [], suspects: [], summary } as GossipMessage;
     const effects = new Gossiper({ random: { next: () => 0 } }, own).receive('peer', syn, 0);
     expect(effects).toEqual([{ type: 'refused', from: 'peer', reason, detail }]);
@@ -82,7 +82,7 @@ describe('members that exchange summaries', () => {
     return [...new Set(others.map((gossiper) => gossiper.member(id)?.liveness))];
   }
 
-  it('name at most two members in a message while nothing happens', { tags: 'thorough' }, () => {
+  it('list at most two members in a message while the cluster is stable', { tags: 'thorough' }, () => {
     const cluster = settled({ seed: 1, members: 70 });
     let most = 0;
     cluster.onSend = ({ message }) => {

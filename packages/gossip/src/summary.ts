@@ -13,14 +13,14 @@ import { gossipLimits } from './messages/gossip-limits.ts';
 import type { GroupSummary } from './messages/gossip-message.ts';
 import type { MemberState } from './messages/member-state.ts';
 
-/** On average. A larger group spreads the cost of its hash over more members, but costs more when it differs. */
+/** The average size of a group. A larger group spreads the cost of its hash over more members, but costs more when it differs. */
 const membersInGroup = 64;
 
 /** The differences between a peer's summary and this member's table. */
 export interface Comparison {
   /** The peer's states that have a higher heartbeat. */
   readonly newer: readonly MemberState[];
-  /** This member's states in each group that it could not read. */
+  /** This member's states in each group whose summary did not match. */
   readonly differing: readonly (readonly MemberState[])[];
 }
 
@@ -50,7 +50,7 @@ export class Summaries {
         hash.add(state.heartbeat);
         digits.push(state.heartbeat & 7);
       }
-      // No peer can read a group that is cut short, so it is sent in full.
+      // If the digits are truncated, no peer can decode the group, so its states are sent in full.
       return { hash: hash.value, digits: digits.slice(0, gossipLimits.digits) };
     });
   }
@@ -95,7 +95,7 @@ function newerIn(theirs: GroupSummary, { members, hash: begun }: Group): MemberS
   const newer: MemberState[] = [];
   for (let index = 0; index < members.length; index += 1) {
     const { state } = members[index] as Group['members'][number];
-    // From -3 to 4.
+    // How far the peer's heartbeat is ahead, from -3 to 4, inferred from its last octal digit.
     const lead = (((theirs.digits[index] as number) - state.heartbeat + 3) & 7) - 3;
     const heartbeat = state.heartbeat + lead;
     hash.add(heartbeat);

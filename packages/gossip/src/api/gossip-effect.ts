@@ -5,7 +5,7 @@ import type { RefusalReason } from '../messages/message-validation.ts';
 /** One member's opinion of another. It is never gossiped as a fact. */
 export type Liveness = 'alive' | 'suspect' | 'down';
 
-/** A member as seen from here: a snapshot that later events do not change. */
+/** The local view of a member. It is a snapshot that later events do not change. */
 export interface MemberView extends MemberState {
   /**
    * - `alive`: its heartbeat rises.
@@ -31,19 +31,19 @@ export type GossipEffect =
     }
   /** A new member. It is `alive` if it sent the message itself, else `suspect` until its heartbeat is seen to rise. */
   | { readonly type: 'member-joined'; readonly member: MemberView }
-  /** It was suspect or down and is heard of again. */
+  /** A member that was suspect or down has been heard from again. */
   | { readonly type: 'member-alive'; readonly member: MemberView }
-  /** Its silence reached the threshold. */
+  /** The member's silence has reached the phi threshold. */
   | { readonly type: 'member-suspected'; readonly member: MemberView; readonly phi: number }
-  /** It stayed suspect for too long; `confirmations` peers had suspected it too. */
+  /** The member stayed suspect for too long. `confirmations` peers suspected it too. */
   | { readonly type: 'member-down'; readonly member: MemberView; readonly confirmations: number }
-  /** It started again: a higher generation is known. */
+  /** The member has restarted with a higher generation. */
   | { readonly type: 'member-restarted'; readonly member: MemberView; readonly previousGeneration: number }
   | { readonly type: 'status-changed'; readonly member: MemberView; readonly previous: MemberStatus }
   | { readonly type: 'address-changed'; readonly member: MemberView; readonly previous: string }
   /**
-   * It is gone from the table. After `forget`, or some time after it left, only a higher generation brings it back. If it
-   * was dropped because it was down, its next heartbeat does.
+   * The member was removed from the table. After `forget` or a leave, only a higher generation brings the member back. If the
+   * member was dropped for being down, its next heartbeat is enough.
    */
   | { readonly type: 'member-forgotten'; readonly id: string; readonly generation: number }
   /**

@@ -33,11 +33,14 @@ export interface GossiperOptions {
   readonly minDeviationMs?: number | undefined;
   /** Arrival intervals remembered per member. Default 128. */
   readonly arrivalWindow?: number | undefined;
-  /** How many peers must confirm a suspicion to bring conviction to its earliest. Default 3. */
+  /** The number of peers whose confirmations shorten a suspicion to `suspicionMinMs`. Default 3. */
   readonly confirmations?: number | undefined;
-  /** Earliest conviction after suspicion, in milliseconds, times max(1, log10(members)). Default 2 heartbeat intervals. */
+  /**
+   * The minimum time from suspect to down, in milliseconds. It is multiplied by max(1, log10(members)). Default 2 heartbeat
+   * intervals.
+   */
   readonly suspicionMinMs?: number | undefined;
-  /** Latest conviction after suspicion, likewise scaled. Default 6 times the earliest. */
+  /** The maximum time from suspect to down, scaled in the same way. Default 6 times `suspicionMinMs`. */
   readonly suspicionMaxMs?: number | undefined;
   /** A longer gap between two ticks counts as a pause of this process. Default 2 heartbeat intervals. */
   readonly maxLocalPauseMs?: number | undefined;
@@ -46,14 +49,14 @@ export interface GossiperOptions {
    * off.
    */
   readonly maxLocalHealth?: number | undefined;
-  /** Milliseconds that a member that left is still shown and spread. Default 60 heartbeat intervals. */
+  /** How long a member that left stays in the table and is gossiped, in milliseconds. Default 60 heartbeat intervals. */
   readonly leftRetentionMs?: number | undefined;
   /**
    * Milliseconds after which a member that is down is dropped from the table. It returns with its next heartbeat. If this is
    * set, only members that are alive are passed on to peers. Give all members the same value. Default Infinity.
    */
   readonly downRetentionMs?: number | undefined;
-  /** Members in the table, this one not counted. A full table drops the member that is down for longest. Default 1024. */
+  /** The maximum number of other members in the table. A full table drops the member that has been down longest. Default 1024. */
   readonly maxMembers?: number | undefined;
   /**
    * The size of the largest message that the transport carries, as the dependency `sizeOf` measures it. A larger message
@@ -137,7 +140,7 @@ function checkNumbers(options: ResolvedOptions): void {
   requireNumber('maxMembers', options.maxMembers, count);
   requireLimit('maxMessageBytes', options.maxMessageBytes, count);
   requireNumber('maxGenerationJump', options.maxGenerationJump, count);
-  // A member that has never heard of this one counts it as generation 0, and would refuse it.
+  // Peers count an unknown member as generation 0, so they would refuse a generation above maxGenerationJump.
   requireNumber('generation', options.generation, { min: 1, max: options.maxGenerationJump, integer: true });
 }
 

@@ -12,13 +12,13 @@ function deviationOf(values: readonly number[]): number {
 }
 
 describe('ArrivalWindow', () => {
-  it('starts with the mean that is expected and half of it as deviation', () => {
+  it('starts with the expected interval as its mean, and half that interval as its deviation', () => {
     const window = new ArrivalWindow(10, 1000);
     expect(window.meanMs).toBe(1000);
     expect(window.deviationMs).toBe(500);
   });
 
-  it('holds the mean and deviation of the last intervals, whatever came before', () => {
+  it('reports the mean and deviation of only the last intervals', () => {
     const interval = fc.double({ min: 0, max: 5000, noNaN: true });
     fc.assert(
       fc.property(fc.integer({ min: 2, max: 20 }), fc.array(interval, { maxLength: 200 }), (capacity, intervals) => {

@@ -7,7 +7,7 @@
 export class ArrivalWindow {
   readonly #capacity: number;
   readonly #expectedMs: number;
-  /** Each interval minus the expected one, which keeps the squares small and their sum exact enough. A ring once it is full. */
+  /** Each interval minus the expected one, which keeps the sum of squares small and accurate. It becomes a ring buffer once full. */
   readonly #excesses: number[];
   #oldest = 0;
   #sum = 0;
@@ -48,7 +48,7 @@ export class ArrivalWindow {
     if (this.#oldest === 0) this.#addUp();
   }
 
-  /** Keeps rounding errors from piling up. */
+  /** Recomputes both sums, so that rounding errors do not accumulate. */
   #addUp(): void {
     this.#sum = this.#excesses.reduce((sum, excess) => sum + excess, 0);
     this.#sumOfSquares = this.#excesses.reduce((sum, excess) => sum + excess * excess, 0);

@@ -22,7 +22,7 @@ export type Judgement = 'unchanged' | 'suspected' | 'down';
 export class MemberLiveness {
   readonly #detector: PhiAccrualDetector;
   #liveness: Liveness;
-  /** Null while alive; kept when down, for its confirmations. */
+  /** Null while the member is alive. It is kept when the member is down, to report the number of confirmations. */
   #suspicion: Suspicion | null;
   /** True if the member is suspect only because it is known by hearsay. That suspicion is not gossiped. */
   #unproven: boolean;
@@ -43,7 +43,7 @@ export class MemberLiveness {
     return this.#detector.lastArrivalAt;
   }
 
-  /** When its silence made the member down; Infinity if it is not down, or has left. */
+  /** The time at which the member was declared down for its silence; Infinity if the member is not down, or has left. */
   get convictedAt(): number {
     return this.#convictedAt;
   }
@@ -52,7 +52,7 @@ export class MemberLiveness {
     return this.#suspicion?.confirmations ?? 0;
   }
 
-  /** True if peers may count this observer as one more that suspects the member. */
+  /** True if this observer tells its peers that it suspects the member. */
   get accused(): boolean {
     return this.#liveness === 'down' || (this.#liveness === 'suspect' && !this.#unproven);
   }
@@ -70,7 +70,7 @@ export class MemberLiveness {
     this.#unproven = false;
   }
 
-  /** A peer suspects the member too. Ignored unless it is suspect here. */
+  /** Records that a peer suspects the member too. Ignored unless this observer already suspects the member. */
   confirm(peer: string): void {
     this.#suspicion?.confirm(peer);
   }

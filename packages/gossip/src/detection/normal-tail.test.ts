@@ -20,7 +20,7 @@ const reference: readonly (readonly [deviations: number, phi: number])[] = [
   [8, 15.206142551017155],
   [10, 23.118053405486076],
   [20, 88.56009534307559],
-  // Here the probability itself is 5.7e-300: next to nothing can be represented below it.
+  // The probability here is 5.7e-300, close to the smallest number that a double can represent.
   [37, 299.24218117860994],
 ];
 
@@ -36,15 +36,15 @@ const quantiles: readonly (readonly [phi: number, deviations: number])[] = [
 ];
 
 describe('phi of a normally distributed arrival (Hayashibara 2004, section 4.3)', () => {
-  it.each(reference)('at %f deviations is %f', (deviations, phi) => {
+  it.each(reference)('phiOfDeviations(%f) is %f', (deviations, phi) => {
     expect(Math.abs(phiOfDeviations(deviations) / phi - 1)).toBeLessThan(1e-12);
   });
 
-  it.each(quantiles)('of %f is reached at %f deviations', (phi, deviations) => {
+  it.each(quantiles)('deviationsOfPhi(%f) is %f', (phi, deviations) => {
     expect(deviationsOfPhi(phi)).toBeCloseTo(deviations, 11);
   });
 
-  it('never falls as the silence grows, across the seam of its two formulas too', () => {
+  it('phiOfDeviations() never decreases, not even where it switches between its two formulas', () => {
     const deviations = fc.oneof(
       fc.double({ min: -40, max: 400, noNaN: true }),
       fc.double({ min: 2.9, max: 3.1, noNaN: true }),
@@ -58,7 +58,7 @@ describe('phi of a normally distributed arrival (Hayashibara 2004, section 4.3)'
     );
   });
 
-  it('is undone by its inverse', () => {
+  it('deviationsOfPhi() is the inverse of phiOfDeviations()', () => {
     fc.assert(
       fc.property(fc.double({ min: 0.302, max: 300, noNaN: true }), (phi) => {
         expect(phiOfDeviations(deviationsOfPhi(phi))).toBeCloseTo(phi, 9);

@@ -10,7 +10,7 @@ const options: PhiAccrualOptions = {
   maxIntervalMs: 5000,
 };
 
-/** A detector that saw the intervals given, one after the other, from time 0. */
+/** Returns a detector that has recorded arrivals at these intervals, starting at time 0. */
 function after(intervals: readonly number[], overrides: Partial<PhiAccrualOptions> = {}): PhiAccrualDetector {
   const detector = new PhiAccrualDetector({ ...options, ...overrides }, 0);
   let now = 0;
@@ -33,7 +33,7 @@ describe('PhiAccrualDetector', () => {
     expect(detector.timeoutMs).toBeCloseTo(3806, 0);
   });
 
-  it('judges alike before it has learned anything', () => {
+  it('has the same timeout of about 4 s before the first arrival', () => {
     const detector = after([]);
     expect(detector.timeoutMs).toBeCloseTo(3806, 0);
   });
@@ -42,8 +42,11 @@ describe('PhiAccrualDetector', () => {
     expect(after(regular).phi(200_000 + 1000)).toBeCloseTo(Math.log10(2), 9);
   });
 
-  /** -log10(erfc((2750 - 1500) / 500 / sqrt 2) / 2) by mpmath: mean 1500 and deviation 500 after the start has scrolled out. */
-  it('learns the mean and deviation of what arrives', () => {
+  /**
+   * The expected value is -log10(erfc((2750 - 1500) / 500 / sqrt 2) / 2), from mpmath. The mean is 1500 and the deviation 500,
+   * once the two initial intervals have left the window.
+   */
+  it('learns the mean and deviation of the arrival intervals', () => {
     const alternating = Array.from({ length: 128 }, (_, index) => (index % 2 === 0 ? 1000 : 2000));
     const detector = after(alternating, { minDeviationMs: 1 });
     expect(detector.phi(detector.lastArrivalAt + 2750)).toBeCloseTo(2.206_931_805_795_301, 9);
@@ -62,7 +65,7 @@ describe('PhiAccrualDetector', () => {
     );
   });
 
-  it('never grows less suspicious while silence lasts', () => {
+  it('phi() never decreases while the silence lasts', () => {
     const times = fc.array(fc.double({ min: 0, max: 60_000, noNaN: true }), { minLength: 2, maxLength: 20 });
     fc.assert(
       fc.property(times, (silences) => {
@@ -78,12 +81,12 @@ describe('PhiAccrualDetector', () => {
     expect(detector.timeoutMs).toBeLessThan(4000);
   });
 
-  it('adapts to a slower rhythm, so that the slow are not suspected over and over', () => {
+  it('raises its timeout for slower heartbeats, so that a slow member is not suspected repeatedly', () => {
     const slow = Array.from({ length: 20 }, () => 3000);
     expect(after([...regular.slice(0, 20), ...slow]).timeoutMs).toBeGreaterThan(7000);
   });
 
-  it('takes a pause of its own out of the silence, and never reaches into the future', () => {
+  it('excuse() subtracts a local pause from the silence, but never moves the last arrival into the future', () => {
     const detector = after(regular);
     const before = detector.phi(202_000);
     detector.excuse(30_000, 232_000);
@@ -92,7 +95,7 @@ describe('PhiAccrualDetector', () => {
     expect(detector.lastArrivalAt).toBe(232_500);
   });
 
-  it('takes an arrival earlier than the last one as one at the same time', () => {
+  it('treats an arrival time before the last arrival as an interval of 0', () => {
     const detector = after([1000, 1000]);
     detector.arrived(1500);
     expect(detector.lastArrivalAt).toBe(2000);

@@ -20,7 +20,7 @@ export interface PhiAccrualOptions {
 
 let lastSolved = { phi: Number.NaN, deviations: 0 };
 
-/** Solving takes microseconds, and the detectors of all members have the same threshold. */
+/** Caches the last result, because solving takes microseconds and the detectors of all members share one threshold. */
 function deviationsAt(phi: number): number {
   if (phi !== lastSolved.phi) lastSolved = { phi, deviations: deviationsOfPhi(phi) };
   return lastSolved.deviations;

@@ -18,11 +18,11 @@ describe('suspicion timeout (Lifeguard, section IV-B: max - (max - min) log(C + 
     [7, 1, 8666.666_666_667],
     [7, 3, 5333.333_333_333],
     [7, 7, 2000],
-  ])('of %i expected confirmations with %i received is %f ms', (expectedConfirmations, confirmations, timeout) => {
+  ])('with %i confirmations expected and %i received is %f ms', (expectedConfirmations, confirmations, timeout) => {
     expect(suspicionTimeoutMs({ ...bounds, expectedConfirmations }, confirmations)).toBeCloseTo(timeout, 6);
   });
 
-  it('lies within its bounds and never grows by a confirmation', () => {
+  it('stays within its bounds, and never grows with another confirmation', () => {
     const anyBounds = fc.record({ minMs: fc.nat(10_000), more: fc.nat(50_000), expectedConfirmations: fc.nat(20) });
     fc.assert(
       fc.property(anyBounds, fc.nat(25), ({ minMs, more, expectedConfirmations }, confirmations) => {
@@ -37,7 +37,7 @@ describe('suspicion timeout (Lifeguard, section IV-B: max - (max - min) log(C + 
 });
 
 describe('Suspicion', () => {
-  it('counts the word of a peer once', () => {
+  it('counts repeated confirmations of one peer once', () => {
     const suspicion = new Suspicion(bounds, 0);
     suspicion.confirm('b');
     suspicion.confirm('b');
@@ -45,14 +45,14 @@ describe('Suspicion', () => {
     expect(suspicion.deadline).toBeCloseTo(7000, 6);
   });
 
-  it('remembers no more peers than it needs', () => {
+  it('records at most expectedConfirmations peers', () => {
     const suspicion = new Suspicion(bounds, 0);
     for (let peer = 0; peer < 1000; peer += 1) suspicion.confirm(`peer-${peer}`);
     expect(suspicion.confirmations).toBe(3);
     expect(suspicion.deadline).toBe(2000);
   });
 
-  it('does not run while the observer itself pauses', () => {
+  it('excuse() postpones the deadline by the length of a local pause', () => {
     const suspicion = new Suspicion(bounds, 1000);
     suspicion.excuse(30_000, 33_000);
     expect(suspicion.deadline).toBe(31_000 + 12_000);

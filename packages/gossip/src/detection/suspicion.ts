@@ -38,7 +38,7 @@ export class Suspicion {
     if (this.#confirmedBy.size < this.#bounds.expectedConfirmations) this.#confirmedBy.add(peer);
   }
 
-  /** When conviction is due. */
+  /** The time at which the member is declared down. */
   get deadline(): number {
     return this.#startedAt + suspicionTimeoutMs(this.#bounds, this.#confirmedBy.size);
   }

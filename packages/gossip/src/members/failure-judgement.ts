@@ -4,11 +4,11 @@ import type { SuspicionBounds } from '../detection/suspicion.ts';
 import { byId, type MemberRecord, viewOf } from './member-record.ts';
 import type { Membership } from './membership.ts';
 
-/** Judges the silence of the other members. While all of them are heard in time, most calls look at none. */
+/** Runs failure detection for the other members. While all heartbeats arrive in time, most calls skip the scan of the table. */
 export class FailureJudgement {
   readonly #membership: Membership;
   readonly #options: ResolvedOptions;
-  /** Includes all members that this one accuses. */
+  /** A superset of the members that `accused` returns. */
   readonly #doubted = new Set<MemberRecord>();
   /** No liveness changes before this time, whatever the timeout factor. */
   #quietUntil = Number.POSITIVE_INFINITY;
@@ -18,7 +18,7 @@ export class FailureJudgement {
     this.#options = options;
   }
 
-  /** The ids of the members that this one tells its peers it suspects, sorted. */
+  /** Returns the sorted ids of the members that this member reports to its peers as suspect or down. */
   accused(): string[] {
     for (const record of this.#doubted) {
       const isAccused = record.liveness.accused && record.leftAt === null;
@@ -63,7 +63,7 @@ export class FailureJudgement {
   }
 }
 
-/** News needs more rounds in a larger cluster, and so does a refutation. Only members that are not down can confirm. */
+/** The bounds grow with the cluster, because a refutation needs more rounds to spread. Only members that are not down can confirm. */
 function suspicionBounds(
   others: readonly MemberRecord[],
   suspect: MemberRecord,

@@ -7,7 +7,7 @@ export interface MemberRecord {
   state: MemberState;
   /** Replaced when the member restarts, because a new process has new arrival intervals. */
   liveness: MemberLiveness;
-  /** When it was seen to have left; null exactly while its status is not `left`. */
+  /** The time at which the member's leave became known here; null unless its status is `left`. */
   leftAt: number | null;
 }
 

@@ -23,7 +23,7 @@ export interface Version {
 const unknownVersion: Version = { generation: 0, heartbeat: 0 };
 
 export class Membership {
-  /** Rises with every change of the states but a higher heartbeat, and with every change of a liveness. */
+  /** Increases with every change of a state or a liveness, except when only a heartbeat rose. */
   revision = 0;
   readonly expired: ExpiredMembers = new ExpiredMembers(gossipLimits.tombstones);
   readonly #options: ResolvedOptions;
@@ -72,7 +72,7 @@ export class Membership {
     return this.#sorted.filter(({ liveness, leftAt }) => liveness.liveness === 'alive' || leftAt !== null);
   }
 
-  /** Like {@link shared}, with this member. Each entry goes on showing its member's newest state. */
+  /** Like {@link shared}, but includes this member. The entries are live: each always shows the newest state of its member. */
   all(): readonly { readonly state: MemberState }[] {
     return inserted<{ readonly state: MemberState }>(this.shared, this.#own);
   }
@@ -99,7 +99,7 @@ export class Membership {
     return tombstone === undefined ? unknownVersion : { generation: tombstone.generation, heartbeat: 0 };
   }
 
-  /** True if a member that is not in the table may enter it with this generation, provided that it has room. */
+  /** True if an unknown member may enter the table with this generation. It does not check whether the table has room. */
   welcomes(id: string, generation: number): boolean {
     return !this.bars(id, generation) && this.#admits(id);
   }

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { Tombstones } from './tombstones.ts';
 
 describe('Tombstones', () => {
-  it('begins with what an earlier run had forgotten and lists what to keep for the next', () => {
+  it('list() returns the entries passed to the constructor and the entries added later', () => {
     const tombstones = new Tombstones(10, [{ id: 'a', generation: 3 }]);
     tombstones.add({ id: 'b', generation: 1, leftState: null });
     expect(tombstones.list()).toEqual([
@@ -11,7 +11,7 @@ describe('Tombstones', () => {
     ]);
   });
 
-  it('never lowers the generation that it bars', () => {
+  it('add() never lowers the generation of an existing tombstone', () => {
     const tombstones = new Tombstones(10, [{ id: 'a', generation: 3 }]);
     tombstones.add({ id: 'a', generation: 2, leftState: null });
     expect(tombstones.get('a')?.generation).toBe(3);
@@ -19,7 +19,7 @@ describe('Tombstones', () => {
     expect(tombstones.get('a')?.generation).toBe(4);
   });
 
-  it('drops the oldest beyond its capacity', () => {
+  it('drops the oldest tombstone when over capacity', () => {
     const tombstones = new Tombstones(2, []);
     for (const id of ['a', 'b', 'a', 'c']) tombstones.add({ id, generation: 1, leftState: null });
     expect(tombstones.list().map(({ id }) => id)).toEqual(['a', 'c']);

@@ -2,7 +2,7 @@ import type { ForgottenMember } from '../api/gossiper-options.ts';
 import type { MemberState } from '../messages/member-state.ts';
 
 export interface MemberTombstone extends ForgottenMember {
-  /** The state with which it left, for peers that missed it; null if it was removed by `forget`. */
+  /** The member's final state, kept for peers that missed the leave; null if the member was removed by `forget`. */
   readonly leftState: MemberState | null;
 }
 

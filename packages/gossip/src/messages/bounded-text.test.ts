@@ -12,20 +12,23 @@ describe('utf8Length', () => {
     );
   });
 
-  it.each(['\ud800', 'a\udc00', '\ud800a', '\udc00\ud800', 'x\ud83d'])('finds half a surrogate pair in %j', (text) => {
-    expect(utf8Length(text)).toBe(-1);
-  });
+  it.each(['\ud800', 'a\udc00', '\ud800a', '\udc00\ud800', 'x\ud83d'])(
+    'returns -1 for the lone surrogate in %j',
+    (text) => {
+      expect(utf8Length(text)).toBe(-1);
+    },
+  );
 });
 
 describe('isBoundedText', () => {
-  it('bounds bytes and not characters', () => {
+  it('limits the length in bytes, not in characters', () => {
     expect(isBoundedText('é'.repeat(32), 64)).toBe(true);
     expect(isBoundedText('é'.repeat(33), 64)).toBe(false);
     expect(isBoundedText('a'.repeat(64), 64)).toBe(true);
     expect(isBoundedText('a'.repeat(65), 64)).toBe(false);
   });
 
-  it('wants a text, and one that is not empty', () => {
+  it('accepts only a non-empty string', () => {
     for (const value of ['', 7, null, undefined, ['a'], new String('a'), { length: 1 }]) {
       expect(isBoundedText(value, 64)).toBe(false);
     }

@@ -17,8 +17,11 @@ export const gossipLimits = {
   digits: 1024,
   /** Suspected members named in one message. */
   suspects: 64,
-  /** Forgotten members remembered, and likewise expired ones; beyond it the oldest is dropped. */
+  /** The maximum number of forgotten members, and separately of expired members. Beyond this, the oldest entry is dropped. */
   tombstones: 4096,
-  /** How far a heartbeat may rise at once: 136 years of one a second, so only damage or malice exceeds it. */
+  /**
+   * The maximum rise of a heartbeat at once. This is 136 years at one heartbeat a second, so only corruption or an attack
+   * exceeds it.
+   */
   heartbeatJump: 4_294_967_296,
 } as const;

@@ -19,7 +19,7 @@ interface MessageHead {
   readonly suspects: readonly string[];
 }
 
-/** The states of a group of members, for a reader that holds nearly the same ones. */
+/** A compact form of the states of a group of members. Only a reader that holds nearly the same states can decode it. */
 export interface GroupSummary {
   /** The hash of the members' whole states: an integer below 2^48. */
   readonly hash: number;
@@ -31,7 +31,7 @@ export interface GroupSummary {
 export interface GossipSyn extends MessageHead {
   readonly type: 'gossip-syn';
   readonly digests: readonly Digest[];
-  /** Stands for the members that `digests` leaves out. If it is empty, the exchange leaves them out too. */
+  /** Summarises the members that `digests` omits. If the summary is empty, the exchange skips those members. */
   readonly summary?: readonly GroupSummary[] | undefined;
 }
 
@@ -41,7 +41,7 @@ export interface GossipAck extends MessageHead {
   /** The sender requests states that are newer than these. */
   readonly digests: readonly Digest[];
   readonly states: readonly MemberState[];
-  /** Present if the syn had one. */
+  /** Present if the syn had a summary. */
   readonly summary?: readonly GroupSummary[] | undefined;
 }
 

@@ -42,7 +42,7 @@ describe('merging the states of one member', () => {
     );
   });
 
-  it('calls two states equal only if they are', () => {
+  it('compareStates() returns 0 only for identical states, and is antisymmetric', () => {
     fc.assert(
       fc.property(anyState, anyState, (a, b) => {
         expect(compareStates(a, b) === 0).toBe(JSON.stringify(a) === JSON.stringify(b));
@@ -56,13 +56,13 @@ describe('merging the states of one member', () => {
     expect(mergeStates(state(1, 98), state(1, 99))).toEqual(state(1, 99));
   });
 
-  it('lets nothing in the same generation undo having left', () => {
+  it('keeps the status left against any heartbeat of the same generation', () => {
     expect(mergeStates(state(1, 99, 'normal'), state(1, 5, 'left'))).toEqual(state(1, 5, 'left'));
     expect(mergeStates(state(2, 0, 'joining'), state(1, 5, 'left'))).toEqual(state(2, 0, 'joining'));
   });
 });
 
-describe('the age of a state against a version', () => {
+describe('ageAgainst', () => {
   it.each([
     [state(2, 0), 1, 9, 'newer'],
     [state(1, 9), 2, 0, 'older'],
@@ -78,7 +78,7 @@ describe('the age of a state against a version', () => {
 });
 
 describe('isMemberStatus', () => {
-  it('knows four statuses and no name of an inherited property', () => {
+  it('accepts the four statuses, and rejects other values, including names of inherited properties', () => {
     expect(['joining', 'normal', 'leaving', 'left'].every(isMemberStatus)).toBe(true);
     expect(['constructor', '__proto__', 'toString', 'LEFT', '', 0, null, ['left']].some(isMemberStatus)).toBe(false);
   });

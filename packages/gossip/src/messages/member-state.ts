@@ -53,7 +53,7 @@ export function mergeStates(left: MemberState, right: MemberState): MemberState 
 /** How a local state compares with a peer's digest. */
 export type StateAge = 'newer' | 'same' | 'older';
 
-/** `newer`: the peer lacks the state. A state that has left is never `older` within its generation: nothing follows it. */
+/** Returns `newer` if the peer lacks the state. A `left` state is never `older` within its generation, because it is final. */
 export function ageAgainst(state: MemberState, digest: Digest): StateAge {
   if (state.generation !== digest.generation) return state.generation > digest.generation ? 'newer' : 'older';
   if (state.heartbeat === digest.heartbeat) return 'same';

@@ -26,13 +26,13 @@ function reasonOf(message: unknown): string {
 }
 
 describe('validateMessage', () => {
-  it.each([syn, ack, ack2])('passes an honest message as an equal copy', (message) => {
+  it.each([syn, ack, ack2])('returns an equal copy of a valid message', (message) => {
     const validation = validateMessage(message, context);
     expect(validation).toEqual({ outcome: 'valid', message });
     expect(validation.outcome === 'valid' && validation.message).not.toBe(message);
   });
 
-  it('drops what a message has beyond its fields', () => {
+  it('drops unknown fields', () => {
     const validation = validateMessage({ ...syn, digests: [{ ...digest, extra: 1 }], more: 2 }, context);
     expect(validation).toEqual({ outcome: 'valid', message: syn });
   });
@@ -64,7 +64,7 @@ describe('validateMessage', () => {
     expect(reasonOf(message)).toBe(reason);
   });
 
-  it('counts before it looks', () => {
+  it('refuses an oversized list before reading any entry', () => {
     const lies = new Proxy([], {
       get: (_, name) => {
         if (name === 'length') return 4_294_967_295;
@@ -81,26 +81,38 @@ describe('validateMessage', () => {
   });
 
   it.each([
-    ['a known member, as far as it may', { id: 'known', generation: 1_000_005, heartbeat: 0 }, 'valid'],
-    ['a known member', { id: 'known', generation: 1_000_006, heartbeat: 0 }, 'generation-jump digests[0].generation'],
-    ['an unknown member, as far as it may', { id: 'new', generation: 1_000_000, heartbeat: 0 }, 'valid'],
-    ['an unknown member', { id: 'new', generation: 1_000_001, heartbeat: 0 }, 'generation-jump digests[0].generation'],
-    ['anybody', { id: 'new', generation: 2 ** 53 - 1, heartbeat: 0 }, 'generation-jump digests[0].generation'],
+    ['a known member, at the limit', { id: 'known', generation: 1_000_005, heartbeat: 0 }, 'valid'],
+    [
+      'a known member, above the limit',
+      { id: 'known', generation: 1_000_006, heartbeat: 0 },
+      'generation-jump digests[0].generation',
+    ],
+    ['an unknown member, at the limit', { id: 'new', generation: 1_000_000, heartbeat: 0 }, 'valid'],
+    [
+      'an unknown member, above the limit',
+      { id: 'new', generation: 1_000_001, heartbeat: 0 },
+      'generation-jump digests[0].generation',
+    ],
+    [
+      'a member that claims the highest safe integer',
+      { id: 'new', generation: 2 ** 53 - 1, heartbeat: 0 },
+      'generation-jump digests[0].generation',
+    ],
   ])('bounds the generation of %s', (_, version, reason) => {
     expect(reasonOf({ ...syn, digests: [version] })).toBe(reason);
   });
 
   it.each([
-    ['the same generation, as far as it may', 5, 100 + 2 ** 32, 'valid'],
-    ['the same generation', 5, 101 + 2 ** 32, 'heartbeat-jump digests[0].heartbeat'],
-    ['a new generation, as far as it may', 6, 2 ** 32, 'valid'],
-    ['a new generation', 6, 1 + 2 ** 32, 'heartbeat-jump digests[0].heartbeat'],
+    ['the same generation, at the limit', 5, 100 + 2 ** 32, 'valid'],
+    ['the same generation, above the limit', 5, 101 + 2 ** 32, 'heartbeat-jump digests[0].heartbeat'],
+    ['a new generation, at the limit', 6, 2 ** 32, 'valid'],
+    ['a new generation, above the limit', 6, 1 + 2 ** 32, 'heartbeat-jump digests[0].heartbeat'],
     ['an old generation, which changes nothing', 4, 2 ** 53 - 1, 'valid'],
   ])('bounds the heartbeat of %s', (_, generation, heartbeat, reason) => {
     expect(reasonOf({ ...syn, digests: [{ id: 'known', generation, heartbeat }] })).toBe(reason);
   });
 
-  it('reads each field once, so that nothing can answer the check and the use differently', () => {
+  it('reads each field once, so that a getter cannot change its value after the check', () => {
     let reads = 0;
     const shifty = {
       ...digest,
@@ -114,7 +126,7 @@ describe('validateMessage', () => {
     expect(reads).toBe(1);
   });
 
-  it('refuses what throws when it is read', () => {
+  it('refuses a message whose getter or proxy throws', () => {
     const trap = {
       get clusterId(): string {
         throw new Error('no');
@@ -127,7 +139,7 @@ describe('validateMessage', () => {
     expect(reasonOf({ ...syn, digests: [proxy] })).toBe('malformed reading the message failed');
   });
 
-  it('says little about the worst of messages', () => {
+  it('keeps the detail of a refusal within 80 characters for arbitrary input', () => {
     const anything = fc.anything({ withBigInt: true, withNullPrototype: true, withSparseArray: true, maxDepth: 4 });
     fc.assert(
       fc.property(fc.constantFrom<object>(syn, ack, ack2), fc.dictionary(fc.string(), anything), (message, more) => {
@@ -137,7 +149,7 @@ describe('validateMessage', () => {
     );
   });
 
-  it('passes its own output unchanged', () => {
+  it('returns randomly generated valid messages unchanged', () => {
     const version = { id: fc.constantFrom('a', 'known', '\u{1f600}'), generation: fc.nat(9), heartbeat: fc.nat(9) };
     const entry = fc.record({ ...version, status: fc.constantFrom('joining', 'left'), address: fc.constant('x:1') });
     const list = fc.uniqueArray(entry, { selector: ({ id }) => id, maxLength: 3 });

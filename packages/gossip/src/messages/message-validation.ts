@@ -18,19 +18,19 @@ export interface ValidationContext {
 
 /** Why a message, or a part of it, was refused. */
 export type RefusalReason =
-  /** It does not have the shape of a gossip message. */
+  /** The input does not have the shape of a gossip message. */
   | 'malformed'
-  /** It has more entries than a message may hold. */
+  /** The message has more entries than the limits allow. */
   | 'oversized'
-  /** It belongs to another cluster. */
+  /** The message belongs to another cluster. */
   | 'foreign-cluster'
   /** A generation is further ahead than restarts can explain. */
   | 'generation-jump'
   /** A heartbeat is further ahead than time can explain. */
   | 'heartbeat-jump'
-  /** Its sender has the id of this member. */
+  /** The sender has the id of this member. */
   | 'own-id'
-  /** Its sender was forgotten and shows no higher generation. */
+  /** The sender was forgotten and shows no higher generation. */
   | 'forgotten-sender'
   /** The table is full. Known members were merged, and unknown ones were ignored. */
   | 'table-full';
@@ -157,7 +157,7 @@ class MessageReader {
     return { id, generation, heartbeat };
   }
 
-  /** The length is read once and bounded before anything else is. */
+  /** Reads the length once, and checks it against the limit before reading any entry. */
   #list<Item>(input: Fields, name: ListName, read: (item: unknown, at: string) => Item): Item[] {
     const items = input[name];
     if (!Array.isArray(items)) return this.#refuse('malformed', name);

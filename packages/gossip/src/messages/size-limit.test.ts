@@ -24,7 +24,7 @@ function entriesOf(message: GossipMessage): object[] {
   return [...message.states, ...(message.type === 'gossip-ack' ? message.digests : [])];
 }
 
-it('the parts of a message fit, and have each of its digests and states once', () => {
+it('SizeLimit.split() returns parts within the limit that together contain each digest and state once', () => {
   fc.assert(
     fc.property(messages, fc.integer({ min: 300, max: 2000 }), (message, maxBytes) => {
       const { parts, omitted } = new SizeLimit(maxBytes, sizeAsJson).split(message);

@@ -5,7 +5,7 @@
 import { utf8Length } from './bounded-text.ts';
 import type { GossipMessage } from './gossip-message.ts';
 
-/** The part of a message that its suspects may fill. Every part repeats them. */
+/** The fraction of a message that suspects may fill. Every part of a split message repeats the suspects. */
 const shareOfSuspects = 1 / 4;
 
 export function sizeAsJson(message: GossipMessage): number {
@@ -47,7 +47,7 @@ export class SizeLimit {
         for (let start = from; start < to; start += step) add(start, Math.min(to, start + step));
         return;
       }
-      // An exchange works without suspects and without a summary.
+      // A single entry is still too large. Drop the suspects and then the summary, because an exchange works without them.
       const bare = { ...part, suspects: [] };
       const smaller = [bare, ...('summary' in bare ? [{ ...bare, summary: [] }] : [])].find((each) =>
         this.allows(each),
@@ -69,7 +69,10 @@ export class SizeLimit {
   }
 }
 
-/** The first digest of a syn is the sender's own. It is no entry, because every part repeats it. */
+/**
+ * Counts the entries that can be split. The first digest of a syn is the sender's own, and is not counted because every part
+ * repeats it.
+ */
 function countEntries(message: GossipMessage): number {
   if (message.type === 'gossip-syn') return message.digests.length - 1;
   if (message.type === 'gossip-ack2') return message.states.length;

@@ -17,7 +17,7 @@ describe('parseEndpoint', () => {
   });
 });
 
-it('a member reaches only its own family, and from loopback only loopback', () => {
+it('obstacleBetween() allows only the same IP family, and from a loopback address only loopback addresses', () => {
   expect(obstacleBetween('0.0.0.0', '10.0.0.1')).toBeUndefined();
   expect(obstacleBetween('127.0.0.1', '127.0.0.2')).toBeUndefined();
   expect(obstacleBetween('127.0.0.1', '10.0.0.1')).toContain('set the option host');
@@ -31,7 +31,7 @@ describe('a member that listens on all interfaces', () => {
     eth0: outer.map((address) => ({ address, internal: false }) as NetworkInterfaceInfo),
   });
 
-  it('announces the only outer address of its family', () => {
+  it('announces the only external address of its IP family', () => {
     const interfaces = machine('10.0.0.5', '169.254.0.9', 'fe80::1', 'fd00::5');
     expect([4, 6].map((family) => onlyOuterAddress(interfaces, family))).toEqual(['10.0.0.5', 'fd00::5']);
   });
@@ -42,11 +42,11 @@ describe('a member that listens on all interfaces', () => {
     [['192.0.2.1'], ['10.0.0.5'], '192.0.2.1'],
     [['127.0.1.1'], ['172.17.0.1', '10.0.0.5'], '127.0.1.1'],
     [['127.0.1.1'], [], '127.0.1.1'],
-  ])('with a name for %j and the interfaces %j announces %s', (found, outer, announced) => {
+  ])('with a name that resolves to %j and the interfaces %j, announces %s', (found, outer, announced) => {
     expect(reachableAddress(found, '0.0.0.0', () => machine(...outer))).toBe(announced);
   });
 
-  it('does not take itself for a seed whose name resolves to loopback', async () => {
+  it("skips a seed whose name resolves to loopback at the member's own port", async () => {
     const lookUp = () => Promise.resolve(['127.0.1.1']);
     const parts = { ownIp: '0.0.0.0', ownPort: 1, lookUp, onChange: vi.fn(), onFailure: vi.fn() };
     const seeds = new SeedAddresses([parseEndpoint('web:1')!, parseEndpoint('web:2')!], parts);
@@ -55,21 +55,21 @@ describe('a member that listens on all interfaces', () => {
     expect(parts.onFailure).not.toHaveBeenCalled();
   });
 
-  it('does not guess', () => {
+  it('throws if the machine has several external addresses, or no external address', () => {
     expect(() => onlyOuterAddress(machine('10.0.0.5', '172.17.0.1'), 4)).toThrow(/advertise.*10.0.0.5, 172.17.0.1/);
     expect(() => onlyOuterAddress(machine(), 4)).toThrow('no outer IPv4 address');
   });
 });
 
-it('a member that listens on an outer address announces it in place of the loopback address of its name', () => {
+it('reachableAddress() prefers the external address that the member listens on to a name that resolves to loopback', () => {
   expect(reachableAddress(['127.0.1.1'], '10.0.0.5', () => ({}))).toBe('10.0.0.5');
 });
 
-it('localhost and IP addresses are announced as they are', () => {
+it('isMachineName() is false for localhost and for IP addresses', () => {
   expect(['web1', 'localhost', 'a.localhost', '127.0.1.1', '::1'].filter(isMachineName)).toEqual(['web1']);
 });
 
-it('the name of a seed stands for its latest addresses, and keeps them while lookups fail', async () => {
+it('SeedAddresses uses the latest addresses of a seed name, and keeps them while lookups fail', async () => {
   const lookUp = vi.fn<() => Promise<string[]>>();
   const parts = { ownIp: '127.0.0.1', ownPort: 1, lookUp, onChange: vi.fn(), onFailure: vi.fn() };
   const seeds = new SeedAddresses([parseEndpoint('web:1')!, parseEndpoint('127.0.0.9:2')!], parts);

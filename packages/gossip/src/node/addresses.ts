@@ -1,4 +1,4 @@
-/** Addresses as text, and the one that a member announces. */
+/** Parses and formats addresses, and chooses the address that a member announces. */
 import { lookup } from 'node:dns/promises';
 import { isIP } from 'node:net';
 import type { NetworkInterfaceInfo } from 'node:os';
@@ -55,7 +55,7 @@ function outerAddresses(interfaces: Interfaces, family: number): string[] {
   return [...new Set(outer.map(({ address }) => address))];
 }
 
-/** True unless the host is an IP address or `localhost`, whose user knows whether it is a loopback address. */
+/** True unless the host is an IP address or `localhost`. With those, a loopback address is the user's deliberate choice. */
 export function isMachineName(host: string): boolean {
   return isIP(host) === 0 && !/(^|\.)(ip6-)?localhost\.?$/i.test(host);
 }

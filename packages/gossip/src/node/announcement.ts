@@ -6,7 +6,7 @@ import { isIP } from 'node:net';
 import { GossipError, type GossipErrorCode } from '../api/errors.ts';
 import { type Endpoint, parseEndpoint } from './addresses.ts';
 
-/** With the longest IPv6 address, this fills the 255 bytes of a gossiper's address. */
+/** This limit leaves room for the longest IPv6 address within the 255 bytes of a gossiper's address. */
 const maxMetadataBytes = 200;
 
 export interface Announcement {

@@ -8,7 +8,7 @@ const secret = Buffer.from('sixteen bytes or more');
 const message: GossipMessage = { type: 'gossip-ack2', clusterId: 'hidden', states: [], suspects: [] };
 
 describe('a datagram with a secret', () => {
-  it('hides its message, and is accepted once', () => {
+  it('is encrypted, and is refused if replayed', () => {
     const datagram = new Datagrams('a', secret).encode(message);
     const b = new Datagrams('b', secret);
     expect(datagram.includes('hidden')).toBe(false);
@@ -34,7 +34,7 @@ describe('a datagram with a secret', () => {
 });
 
 describe('ReplayGuard', () => {
-  it('accepts each number of a sender once, in any order within its window', () => {
+  it('accepts each sequence number of a sender once, in any order within the window', () => {
     const guard = new ReplayGuard();
     const accepted = (...numbers: number[]) => numbers.filter((number) => guard.accepts('a', number));
     expect(accepted(5, 3, 5, 4, 3, 9, 4, 8)).toEqual([5, 3, 4, 9, 8]);

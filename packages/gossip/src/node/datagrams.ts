@@ -12,7 +12,7 @@ import { parseAnnouncement } from './announcement.ts';
 import type { MemberWarning } from './member-events.ts';
 import { ReplayGuard } from './replay-guard.ts';
 
-/** It leaves room for the headers of IP, UDP and a tunnel in an Ethernet frame. */
+/** This size leaves room for the headers of IP, UDP and a tunnel in an Ethernet frame. */
 const maxDatagramBytes = 1400;
 const sealedMark = 1;
 const headBytes = 17;
@@ -25,13 +25,13 @@ interface Envelope {
   readonly run: string;
   /** Counts the datagrams of a run. */
   readonly sequence: number;
-  /** Only its addresses are checked here. The gossiper checks the rest. */
+  /** Only the addresses in the message are checked here. The gossiper checks the rest. */
   readonly message: GossipMessage;
 }
 
 export type Decoded =
   | { readonly outcome: 'message'; readonly from: string; readonly message: GossipMessage }
-  /** This member sent it, to a seed that is itself. */
+  /** This member sent the datagram to itself, because it is one of its own seeds. */
   | { readonly outcome: 'own' }
   | { readonly outcome: 'refused'; readonly code: MemberWarning['code']; readonly detail: string };
 
@@ -61,7 +61,7 @@ export class Datagrams {
     return this.#secret === undefined ? json : seal(json, this.#secret);
   }
 
-  /** Never throws. With a secret, it parses nothing that is not authenticated. */
+  /** Never throws. With a secret, the datagram is authenticated before it is parsed. */
   decode(datagram: Buffer): Decoded {
     const isSealed = datagram[0] === sealedMark;
     if (isSealed !== (this.#secret !== undefined)) {

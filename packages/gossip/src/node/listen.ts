@@ -19,7 +19,7 @@ import type { MemberSettings } from './member-options.ts';
 export interface Listening {
   readonly socket: Socket;
   readonly address: string;
-  /** Set if a name has led to a loopback address. That works on one machine, so it is no error. */
+  /** Set if a host name resolved to a loopback address. That works on a single machine, so it is only a warning. */
   readonly loopbackWarning: string | undefined;
 }
 

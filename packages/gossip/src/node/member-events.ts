@@ -4,9 +4,9 @@ import type { RefusalReason } from '../messages/message-validation.ts';
 /** A member that is up: a snapshot that later events do not change. */
 export interface MemberInfo<Metadata = unknown> {
   readonly id: string;
-  /** Where it gossips, such as `10.0.0.5:7946` or `[fd00::5]:7946`. */
+  /** The member's gossip address, such as `10.0.0.5:7946` or `[fd00::5]:7946`. */
   readonly address: string;
-  /** Undefined if it has none. Its type is not checked. */
+  /** Undefined if the member has no metadata. The type of the metadata is not checked. */
   readonly metadata: Metadata;
 }
 
@@ -27,14 +27,14 @@ export interface MemberWarning {
 
 /** For each other member, `up` and `down` alternate, beginning with `up`. */
 export interface UdpMemberEvents<Metadata = unknown> {
-  /** It has joined, or is back. */
+  /** A member has joined, or is back. */
   up: [member: MemberInfo<Metadata>];
-  /** `restarted`: a new process has its id before the failure of the old one was noticed, and `up` follows. */
+  /** A member is gone. `restarted` means that a new process took its id before the failure of the old one was noticed; `up` follows. */
   down: [member: MemberInfo<Metadata>, reason: 'failed' | 'left' | 'restarted'];
-  /** Its metadata has changed. */
+  /** A member's metadata has changed. */
   update: [member: MemberInfo<Metadata>];
-  /** Without a listener, the first warning of each code becomes a warning of the process. */
+  /** Without a listener, the first warning of each code goes to `process.emitWarning`. */
   warning: [warning: MemberWarning];
-  /** This member has stopped. It has an error, `ID_CONFLICT`, only if the program did not ask for that. */
+  /** This member has stopped. The error is `ID_CONFLICT` if the member stopped by itself, and undefined after `leave` or `close`. */
   close: [error: GossipError | undefined];
 }

@@ -37,7 +37,7 @@ export interface MemberSettings {
   readonly id: string | undefined;
   readonly host: string;
   readonly port: number;
-  /** Its port is 0 if it is the one that the member listens on. */
+  /** Port 0 here means the port that the member listens on. */
   readonly advertise: Endpoint | undefined;
   readonly seeds: readonly Endpoint[];
   /** See {@link encodeMetadata}. */
@@ -73,7 +73,7 @@ export function resolveMemberOptions(options: UdpMemberOptions): MemberSettings 
     clusterId,
     heartbeatIntervalMs,
   };
-  // A misspelt `secret` would leave the member open.
+  // Unknown options are rejected, because a misspelt `secret` would leave the member unprotected.
   const unknown = Object.keys(options).find((name) => !Object.hasOwn(settings, name));
   if (unknown !== undefined) {
     throw new GossipError('INVALID_OPTION', `option ${unknown} is none of ${Object.keys(settings).join(', ')}`);

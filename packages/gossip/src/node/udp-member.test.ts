@@ -70,7 +70,7 @@ describe('a member over UDP', () => {
     expect(member.members()).toEqual([{ id: address, address, metadata: undefined }]);
   });
 
-  it('spreads its metadata and each change of it', async () => {
+  it('spreads its metadata, and every change made with setMetadata()', async () => {
     const { a, b } = await pair({ metadata: { role: 'web server' }, secret });
     expect(a.members()[1]).toEqual({ id: 'b', address: b.address, metadata: { role: 'web server' } });
     expect(() => b.setMetadata('x'.repeat(199))).toThrow(expect.objectContaining({ code: 'INVALID_ARGUMENT' }));
@@ -79,7 +79,7 @@ describe('a member over UDP', () => {
     expect(a.events).toEqual(['up b', 'update b [1]']);
   });
 
-  it('reports a leave, a failure and a restart, each with the return at another port', async () => {
+  it('reports a peer as left, failed or restarted, and as up each time the peer returns on another port', async () => {
     const { a, b } = await pair();
     const again = async () => {
       const member = await start({ id: 'b', seeds: [a.address] });
@@ -111,7 +111,7 @@ describe('a member over UDP', () => {
     expect([again.events, again.warnings]).toEqual([['up a'], []]);
   });
 
-  it('stops, and says why, if a later process runs with its id', async () => {
+  it('stops with ID_CONFLICT if a later process runs with its id', async () => {
     const { a, b } = await pair();
     const closed = once(b, 'close');
     const rival = await start({ id: 'b', seeds: [a.address] });
@@ -130,7 +130,7 @@ describe('a member over UDP', () => {
     await met(b, await start({ id: 'a', port: first.port }));
   });
 
-  it('joins by a name, and may be its own seed', async () => {
+  it('joins through a seed given by host name, and may be its own seed', async () => {
     const first = await start({});
     await first.close();
     const { port } = first;
@@ -146,7 +146,7 @@ describe('a member over UDP', () => {
     expect(a.members()[1]?.address).toBe(`[::1]:${b.port}`);
   });
 
-  it('announces the address that it is told to', async () => {
+  it('announces the address in the option advertise', async () => {
     expect((await start({ advertise: '127.0.0.1:9' })).address).toBe('127.0.0.1:9');
     await pair({ advertise: 'localhost' });
   });
@@ -159,7 +159,7 @@ describe('a member over UDP', () => {
     expect(warning).toEqual({ code: 'loopback-address', message });
   });
 
-  it('is one of 30 with the largest metadata, and sends no datagram above 1,400 bytes', {
+  it('sends no datagram above 1,400 bytes in a cluster of 30 members with the largest metadata', {
     tags: 'thorough',
   }, async () => {
     const send = vi.spyOn(Object.getPrototypeOf(await openSocket()) as { send(bytes: Buffer): void }, 'send');
@@ -171,7 +171,7 @@ describe('a member over UDP', () => {
     expect(members.flatMap(({ warnings }) => warnings.filter(({ code }) => code === 'oversized'))).toEqual([]);
   });
 
-  it('may be closed by a listener, and again, and leaves no timer behind', async () => {
+  it('can be closed from a listener and closed twice, and leaves no timer behind', async () => {
     const a = await start({ id: 'a' });
     a.on('up', () => void a.close());
     const b = await start({ id: 'b', seeds: [a.address] });
@@ -186,7 +186,7 @@ describe('a datagram that a member refuses', () => {
   const tell = (state: unknown) => ({ type: 'gossip-ack2', clusterId: 'default', suspects: [], states: [state] });
   const state = { id: 'x', generation: 1, heartbeat: 1, status: 'normal', address: '127.0.0.1:9' };
 
-  it('gives a warning with its sender, and changes nothing', async () => {
+  it('emits a warning that names the sender, and changes nothing', async () => {
     const [a, socket] = [await start({ id: 'a' }), await openSocket()];
     const cases = [
       ...['', 'null', '{', '[]', '['.repeat(8000)].map((text) => [text, 'malformed']),
@@ -211,7 +211,7 @@ describe('a datagram that a member refuses', () => {
     [secret, undefined, 'it is not encrypted'],
     [undefined, secret, 'this member has no secret'],
     [secret, `another ${secret}`, 'it has another secret'],
-  ])('is one with the wrong secret: %s and %s', async (ours, theirs, reason) => {
+  ])('is reported as unauthenticated if the secrets differ: %s and %s', async (ours, theirs, reason) => {
     const a = await start({ secret: ours });
     const b = await start({ secret: theirs, seeds: [a.address] });
     await until(() => a.warnings.length >= 3);
@@ -219,7 +219,7 @@ describe('a datagram that a member refuses', () => {
     expect([...a.events, ...b.events]).toEqual([]);
   });
 
-  it('is one that came before', async () => {
+  it('is reported as replayed if the same datagram arrived before', async () => {
     const [a, socket] = [await start({ secret }), await openSocket()];
     socket.once('message', (datagram) => [1, 2].forEach(() => socket.send(datagram, a.port, '127.0.0.1')));
     await start({ secret, seeds: [socket.endpoint] });
@@ -227,7 +227,7 @@ describe('a datagram that a member refuses', () => {
     expect(a.warnings[0]?.code).toBe('replayed');
   });
 
-  it('warns the process once if nobody listens', async () => {
+  it('causes one process warning per code if the member has no warning listener', async () => {
     const emitWarning = vi.spyOn(process, 'emitWarning').mockImplementation(() => undefined);
     const [a, socket] = [(await start({})).removeAllListeners('warning'), await openSocket()];
     for (const text of ['one', 'two', '\x01']) socket.send(text, a.port, '127.0.0.1');
@@ -266,7 +266,7 @@ describe('startMember', () => {
     expect(open.members()).toHaveLength(2);
   });
 
-  it('says that the port is in use', async () => {
+  it('rejects with LISTEN_FAILED if the port is in use', async () => {
     const { port, address } = await start({});
     await expect(startMember({ port })).rejects.toMatchObject({
       code: 'LISTEN_FAILED',

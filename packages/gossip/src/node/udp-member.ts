@@ -84,18 +84,18 @@ export class UdpMember<Metadata = unknown> extends EventEmitter<UdpMemberEvents<
       onChange: () => this.#gossiper.setSeeds(this.#otherSeeds),
       onFailure: (message) => this.#warn('seed-unusable', message),
     });
-    // The time rises from one start to the next, so no generation has to be stored.
+    // The wall clock serves as the generation. It rises from one start to the next, so nothing has to be stored.
     this.#gossiper = this.#newGossiper(Math.max(1, Date.now()), address + settings.metadata);
     this.#closed = new Promise((resolve) => socket.once('close', resolve));
     socket.on('message', (datagram, { address: host, port }) => this.#receive(datagram, { host, port }));
     socket.on('error', ({ message }) => this.#warn('network-error', message));
     this.#timer = setInterval(() => this.#tick(), settings.heartbeatIntervalMs / ticksPerRound);
     void this.#seeds.refresh();
-    // The caller has no listener yet.
+    // Defer the warning, because the caller has not added a listener yet.
     if (loopbackWarning !== undefined) setImmediate(() => this.#warn('loopback-address', loopbackWarning));
   }
 
-  /** The members that are up, this one included, sorted by id. None after this member has stopped. */
+  /** Returns the members that are up, including this one, sorted by id. The list is empty after this member has stopped. */
   members(): MemberInfo<Metadata>[] {
     if (this.#isClosed) return [];
     return [this.#self, ...this.#up.values()].sort((a, b) => (a.id < b.id ? -1 : 1)).map(infoOf<Metadata>);
@@ -154,7 +154,7 @@ export class UdpMember<Metadata = unknown> extends EventEmitter<UdpMemberEvents<
 
   #tick(): void {
     const gossiper = this.#gossiper;
-    // A member that leaves judges no other, so it can run a round at each tick and end sooner.
+    // A leaving member does no failure detection, so it can run a round at each tick and finish sooner.
     if (gossiper.activity === 'spreading-leave') return this.#carryOut(gossiper.tick(gossiper.nextTickAt));
     this.#carryOut(gossiper.tick(performance.now()));
     this.#ticks += 1;
@@ -218,7 +218,7 @@ export class UdpMember<Metadata = unknown> extends EventEmitter<UdpMemberEvents<
     }
   }
 
-  /** Emits the events that lead from what the listeners know of the member to what the gossiper knows. */
+  /** Compares the member's last reported state with the gossiper's current view, and emits an event for each difference. */
   #report(id: string): void {
     const [before, now] = [this.#up.get(id), this.#gossiper.member(id)];
     if (before !== undefined) {

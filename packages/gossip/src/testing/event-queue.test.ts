@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { EventQueue } from './event-queue.ts';
 
 describe('EventQueue', () => {
-  it('runs events by time, those of one time as scheduled, and none before it is due', () => {
+  it('runs only the events that are due, in order of time, and ties in the order of scheduling', () => {
     fc.assert(
       fc.property(fc.array(fc.nat(50), { maxLength: 100 }), fc.nat(50), (times, until) => {
         const queue = new EventQueue();
@@ -19,7 +19,7 @@ describe('EventQueue', () => {
     );
   });
 
-  it('takes what is scheduled for the past as due now', () => {
+  it('runs an event scheduled in the past at the current time', () => {
     const queue = new EventQueue();
     queue.runNext(100);
     const ran: number[] = [];

@@ -13,7 +13,7 @@ export class EventQueue {
     return this.#now;
   }
 
-  /** Events of one time run in the order in which they were scheduled. */
+  /** Events with the same time run in the order in which they were scheduled. */
   schedule(at: number, run: () => void): void {
     const event = { at: Math.max(at, this.#now), run };
     const later = this.#events.findLastIndex((other) => other.at > event.at);

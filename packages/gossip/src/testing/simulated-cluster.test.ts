@@ -1,4 +1,4 @@
-/** What gossip promises, held against whole clusters in bad weather. Seeds are fixed: a failure here fails every time. */
+/** Checks the guarantees of gossip on whole clusters with an unreliable network. Seeds are fixed, so every failure is reproducible. */
 // @module-tag thorough
 import { describe, expect, it } from 'vitest';
 import {
@@ -17,12 +17,12 @@ function allAlive(cluster: SimulatedCluster): boolean {
   });
 }
 
-/** A cluster in which everybody has found everybody. What happened until then is not in `observed`. */
+/** Returns a cluster in which every member sees all others alive. The events until then are cleared from `observed`. */
 function settled(options: SimulatedClusterOptions): SimulatedCluster {
   const cluster = new SimulatedCluster(options);
   cluster.startAll();
   expect(cluster.runUntil(() => allAlive(cluster), minute)).not.toBeNull();
-  // Enough for the arrival windows to have seen some of the weather.
+  // Lets the arrival windows adapt to the loss and delay of the network.
   cluster.runFor(20_000);
   cluster.observed.length = 0;
   return cluster;
@@ -41,7 +41,7 @@ function livenessSeen(cluster: SimulatedCluster, id: string): string[] {
 }
 
 describe('a cluster that starts', () => {
-  it.each([3, 5, 10, 20, 50])('of %i members knows all of them alive soon after, through 5 % loss', (members) => {
+  it.each([3, 5, 10, 20, 50])('with %i members sees every member alive within 15 s, despite 5 % loss', (members) => {
     for (const seed of members < 50 ? [1, 2, 3] : [1]) {
       const cluster = new SimulatedCluster({ seed, members, loss: 0.05 });
       cluster.startAll();
@@ -50,7 +50,7 @@ describe('a cluster that starts', () => {
     }
   });
 
-  it('finds itself though it starts in two halves that know different seeds', () => {
+  it('converges even if its two halves have different seed lists', () => {
     const cluster = new SimulatedCluster({ seed: 4, members: 8 });
     const seedOf = (index: number): string => (index < 4 ? 'm001.test:7000' : 'm005.test:7000');
     cluster.ids.forEach((id, index) => {
@@ -59,7 +59,7 @@ describe('a cluster that starts', () => {
     expect(cluster.runUntil(() => allAlive(cluster), 20_000)).not.toBeNull();
   });
 
-  it('runs the same way from the same seed', () => {
+  it('produces the same trace for the same random seed', () => {
     const traceOf = (seed: number): string => {
       const cluster = new SimulatedCluster({ seed, members: 5, loss: 0.2, delayMs: [1, 300] });
       const trace: unknown[] = [];
@@ -83,7 +83,7 @@ describe('healthy members', () => {
     const cluster = settled({ seed: 21, members, loss, delayMs: [1, 200] });
     cluster.runFor(minutes * minute);
     expect(happened(cluster, 'member-down')).toEqual([]);
-    // Suspicion is for the silent: at most one in a member's hour here.
+    // False suspicions must be rare: at most one per member and hour.
     expect(happened(cluster, 'member-suspected').length).toBeLessThanOrEqual((members * minutes) / 60);
   });
 
@@ -99,22 +99,25 @@ describe('a crash', () => {
     { members: 3, within: 12_000, seeds: [31, 32, 33, 34, 35] },
     { members: 10, within: 12_000, seeds: [31, 32, 33] },
     { members: 50, within: 20_000, seeds: [31] },
-  ])('among $members members is seen by all within $within ms, and by none at once', ({ members, within, seeds }) => {
-    for (const seed of seeds) {
-      const cluster = settled({ seed, members, loss: 0.05 });
-      cluster.crash('m002');
-      // Some last heard of it a round before.
-      cluster.runFor(2000);
-      expect(new Set(livenessSeen(cluster, 'm002'))).toEqual(new Set(['alive']));
-      const isDown = (): boolean => livenessSeen(cluster, 'm002').every((liveness) => liveness === 'down');
-      expect(cluster.runUntil(isDown, within - 2000)).not.toBeNull();
-      cluster.runFor(minute / 2);
-      expect(happened(cluster, 'member-alive')).toEqual([]);
-      expect(happened(cluster, 'member-down').length).toBe(members - 1);
-    }
-  });
+  ])(
+    'among $members members is detected by all within $within ms, but by no member in the first 2 s',
+    ({ members, within, seeds }) => {
+      for (const seed of seeds) {
+        const cluster = settled({ seed, members, loss: 0.05 });
+        cluster.crash('m002');
+        // Wait only 2 s, because some members last heard from m002 a round before the crash.
+        cluster.runFor(2000);
+        expect(new Set(livenessSeen(cluster, 'm002'))).toEqual(new Set(['alive']));
+        const isDown = (): boolean => livenessSeen(cluster, 'm002').every((liveness) => liveness === 'down');
+        expect(cluster.runUntil(isDown, within - 2000)).not.toBeNull();
+        cluster.runFor(minute / 2);
+        expect(happened(cluster, 'member-alive')).toEqual([]);
+        expect(happened(cluster, 'member-down').length).toBe(members - 1);
+      }
+    },
+  );
 
-  it('ends with the restart: all see the higher generation alive', () => {
+  it('is followed by a restart, after which all members see the new generation alive', () => {
     for (const downtime of [500, 30_000]) {
       const cluster = settled({ seed: 34, members: 10, loss: 0.05 });
       cluster.crash('m002');
@@ -132,19 +135,19 @@ describe('a crash', () => {
     }
   });
 
-  it('of the seed itself does not keep it from restarting', () => {
+  it('of the only seed does not stop that seed from rejoining after a restart', () => {
     const cluster = settled({ seed: 35, members: 5 });
     cluster.crash('m001');
     cluster.runFor(30_000);
     cluster.start('m001');
-    // It has no seed of its own: the others find it, by trying those that are down.
+    // m001 has no seed to contact. The others find m001, because they keep trying members that are down.
     expect(cluster.runUntil(() => allAlive(cluster), 20_000)).not.toBeNull();
   });
 });
 
 describe('a pause', () => {
   it.each([8000, 40_000])(
-    'of %i ms lets the one who slept convict nobody, and the others see it alive again',
+    'of %i ms does not make the paused member suspect others, and the others see that member alive again',
     (pause) => {
       for (const seed of [41, 42, 43]) {
         const cluster = settled({ seed, members: 7, loss: 0.05 });
@@ -159,7 +162,7 @@ describe('a pause', () => {
     },
   );
 
-  it('of all members at once convicts no member at all', () => {
+  it('of all members at once makes no member suspect or down', () => {
     const cluster = settled({ seed: 44, members: 7 });
     for (const id of cluster.ids) cluster.pause(id);
     cluster.runFor(minute);
@@ -169,15 +172,15 @@ describe('a pause', () => {
   });
 });
 
-describe('a cut', () => {
-  it('between two members, one way, is bridged by the others', () => {
+describe('a network cut', () => {
+  it('in one direction between two members causes no suspicion, because the others relay the heartbeats', () => {
     const cluster = settled({ seed: 51, members: 5, loss: 0.05 });
     cluster.cut('m001', 'm002');
     cluster.runFor(5 * minute);
     expect(happened(cluster, 'member-suspected', 'member-down')).toEqual([]);
   });
 
-  it('between the only two members, one way, parts them once and for as long as it lasts', () => {
+  it('in one direction between the only two members makes each declare the other down once, until the cut heals', () => {
     const cluster = settled({ seed: 52, members: 2 });
     cluster.cut('m001', 'm002');
     cluster.runFor(5 * minute);
@@ -187,7 +190,7 @@ describe('a cut', () => {
     expect(cluster.runUntil(() => allAlive(cluster), 10_000)).not.toBeNull();
   });
 
-  it('of all that one member says makes the others hold it down once, without flapping', () => {
+  it('of all outgoing messages of one member makes the others keep that member down, without flapping', () => {
     const cluster = settled({ seed: 53, members: 5 });
     for (const id of cluster.ids) cluster.cut('m001', id);
     cluster.runFor(minute);
@@ -197,7 +200,7 @@ describe('a cut', () => {
     expect(happened(cluster, 'member-suspected', 'member-alive', 'member-down')).toEqual([]);
   });
 
-  it('through the middle leaves each half whole, and heals', () => {
+  it('between two halves leaves each half alive internally, and the cluster recovers after healing', () => {
     const cluster = settled({ seed: 54, members: 8, loss: 0.05 });
     const [near, far] = [cluster.ids.slice(0, 4), cluster.ids.slice(4)];
     for (const one of near)
@@ -219,7 +222,7 @@ describe('a cut', () => {
 });
 
 describe('a member that is gone', () => {
-  it('has told all the others, through 5 % loss, when it says that it may stop', () => {
+  it('has announced its leave to all others by the time of leave-spread, despite 5 % loss', () => {
     for (const seed of [61, 62, 63, 64, 65]) {
       const cluster = settled({ seed, members: 10, loss: 0.05 });
       cluster.leave('m004');
@@ -230,7 +233,7 @@ describe('a member that is gone', () => {
     }
   });
 
-  it('is brought back by no replay of what was ever said, nor by restarts in any order', () => {
+  it('stays forgotten despite replays of all old messages, and restarts of the others in any order', () => {
     const orders = [
       ['m001', 'm003', 'm004'],
       ['m001', 'm004', 'm003'],
@@ -268,7 +271,7 @@ describe('a member that is gone', () => {
     }
   });
 
-  it('is not kept in circulation by newcomers after it left', () => {
+  it('expires from every table after leaving, although new members keep joining', () => {
     const cluster = new SimulatedCluster({ seed: 80, members: 12, gossip: { leftRetentionMs: 20_000 } });
     for (const id of cluster.ids.slice(0, 4)) cluster.start(id);
     cluster.runFor(15_000);

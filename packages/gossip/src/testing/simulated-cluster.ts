@@ -44,9 +44,9 @@ export interface SentMessage {
 
 interface SimulatedMember {
   readonly id: string;
-  /** Where it listens unless it is started with another address. */
+  /** The member's default address. `start` may give it another one. */
   readonly address: string;
-  /** Where its latest process has listened from its start. Replies on a connection go there. */
+  /** The address at which the member's latest process was started. Replies on a connection go there. */
   origin: string;
   generation: number;
   gossiper: Gossiper | null;
@@ -63,7 +63,7 @@ export class SimulatedCluster {
   readonly #byAddress = new Map<string, SimulatedMember>();
   readonly #cuts = new Set<string>();
   readonly #seeds: readonly string[];
-  /** Everything but the messages, in the order in which it happened. */
+  /** All effects except `send`, in the order in which they occurred. */
   readonly observed: ObservedEffect[] = [];
   /** Called with each message that is sent. */
   onSend: (sent: SentMessage) => void = () => undefined;
@@ -215,7 +215,7 @@ export class SimulatedCluster {
     return listener;
   }
 
-  /** @param origin the address from which the message came that caused the effects */
+  /** @param origin the source address of the message that caused the effects */
   #carryOut(member: SimulatedMember, effects: readonly GossipEffect[], origin?: string): void {
     for (const effect of effects) {
       if (effect.type === 'send') {
