@@ -89,6 +89,8 @@ async function subdirectories(pass: ErasurePass, parent: string): Promise<[path:
     const names = await listDurably(pass, `${parent}/${name}`);
     if (names.length > 0) found.push([`${parent}/${name}`, names]);
   }
+  // A subdirectory may have been removed since the first listing.
+  await listDurably(pass, parent);
   return found;
 }
 
