@@ -33,6 +33,7 @@ tests:
       - { series: 'kv_hand_back_folders{job="kv", instance="a", state="incomplete"}', values: '1+0x60' }
       - { series: 'kv_hints_oldest_seconds{job="kv", instance="a", owner="b"}', values: '6000+60x60' }
       - { series: 'kv_repair_debt_seconds{job="kv", instance="a", member="b"}', values: '3000+60x60' }
+      - { series: 'kv_erasure_overdue{job="kv", instance="a"}', values: '1+0x60' }
       - { series: 'kv_purge_debt_seconds{job="kv", instance="a", member="b", reason="x"}', values: '90000+60x60' }
       - { series: 'kv_clock_correction_seconds{job="kv", instance="a"}', values: '-2+0x60' }
       - { series: 'kv_certificate_expires_seconds{job="kv", instance="a"}', values: '600000-60x60' }
@@ -64,6 +65,7 @@ tests:
           - { labels: '{alertname="KvHandBackIncomplete"}', value: 1 }
           - { labels: '{alertname="KvHintsOld"}', value: 1 }
           - { labels: '{alertname="KvRepairBehind"}', value: 1 }
+          - { labels: '{alertname="KvErasureOverdue"}', value: 1 }
           - { labels: '{alertname="KvDeletionsKept"}', value: 1 }
           - { labels: '{alertname="KvClockOff"}', value: 1 }
           - { labels: '{alertname="KvCertificateExpires"}', value: 1 }

@@ -230,6 +230,13 @@ groups:
           summary: >-
             {{ $labels.instance }} and {{ $labels.member }} have not compared their replicas for {{ $value | humanizeDuration }}
           runbook: docs/operations/failure-modes.md#an-owner-is-down-for-hours
+      - alert: KvErasureOverdue
+        expr: kv_erasure_overdue == 1
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.instance }} reports that deleted values have stayed in the files for longer than the limit'
+          runbook: docs/operations/repair.md#erasure-is-overdue
       - alert: KvDeletionsKept
         expr: kv_purge_debt_seconds > 86400
         labels: { severity: warning }

@@ -396,7 +396,7 @@ function needCertificateForTokens({ access }: ClusterNode): void {
 }
 
 function optionsOf(config: Config): Partial<ClusterNodeOptions> {
-  const { memoryBudget, requestBudget, refuseWhenCutOff, healAfter, scrubInterval } = config;
+  const { memoryBudget, requestBudget, refuseWhenCutOff, healAfter, scrubInterval, eraseWithin } = config;
   const requestBytes = requestBudget * mebibyte;
   return {
     ...{ requestBytes, requestBytesPerClient: requestBytes / 2 },
@@ -406,6 +406,7 @@ function optionsOf(config: Config): Partial<ClusterNodeOptions> {
     ...(refuseWhenCutOff !== undefined && { refuseCutOffAfterMs: refuseWhenCutOff }),
     ...(typeof healAfter === 'number' && { removeDownAfterMs: healAfter }),
     ...(scrubInterval !== undefined && { scrubIntervalMs: scrubInterval }),
+    ...(eraseWithin !== undefined && { eraseWithinMs: eraseWithin }),
     storage: { memoryBudget: memoryBudget * mebibyte, readsInFlight: threadPool().readsInFlight },
   };
 }

@@ -65,6 +65,7 @@ export type { AccessControl, Caller, Permission } from './services/access/access
 export type { AccessChange } from './services/access/change-access.ts';
 export type { RepairDebt } from './services/anti-entropy/repairer.ts';
 export type { DataCentreStatus } from './services/data-centres/data-centres.ts';
+export type { ErasureStatus, ErasureWait } from './services/erasure/erasure-status.ts';
 export type { HintStatus } from './services/handoff/hinted-handoff.ts';
 export type { PurgeDebt } from './services/purge/purger.ts';
 export type { ScalingStatus } from './services/scaling/scaling.ts';

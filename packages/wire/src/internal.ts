@@ -59,6 +59,17 @@ export {
   type TaggedPlace,
 } from './messages/changes-cursor.ts';
 export { vacant } from './messages/elastic.ts';
+export {
+  type CompletedErasure,
+  type ErasureHold,
+  type ErasurePass,
+  type ErasurePoll,
+  type ErasureProgress,
+  type ErasureReport,
+  type ErasureStep,
+  erasureSteps,
+  maxErasureHolds,
+} from './messages/erasure.ts';
 export { describeFullDisks, failedForDiskSpace } from './messages/full-disks.ts';
 export { type AbsenceReply, type HandBackProgress, maxDamagedRanges, maxReportedFolders } from './messages/healing.ts';
 export type { BrokenLink, BrokenLinksReport, HealthProblem, HealthReport } from './messages/health.ts';
@@ -181,6 +192,7 @@ export {
   recordMetaIn,
   withoutRegisterDeadline,
 } from './records/register-record.ts';
+export { type BegunRewrite, type ErasureRecord, erasureRecord } from './records/erasure-record.ts';
 export { scrubRecord, type ScrubRecord } from './records/scrub-record.ts';
 export {
   copyRanges,

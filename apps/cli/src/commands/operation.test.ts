@@ -115,6 +115,14 @@ it('refuses a leave and a restore that lack room, unless told to ignore it', { t
   }
 });
 
+it('kv erase ends when all nodes are done, and kv status then shows the moment', { tags: 'thorough' }, async () => {
+  expect(await kv('status')).toContain('deleted values may still be in the files');
+  const { erasedUpToMs } = (await json('erase')) as { erasedUpToMs: number };
+  await eventually(() => source.cluster.node(0).member.erasure.status().erasedUpToMs === erasedUpToMs);
+  expect(await json('status')).toMatchObject({ erasure: { erasedUpToMs, isOverdue: false } });
+  expect(await kv('status')).toMatch(/^deleted values are erased up to \d{4}-.*Z$/m);
+});
+
 it('repairs all copies, and says if a member is missing', { tags: 'thorough' }, async () => {
   expect(await json('repair --keyspace default')).toMatchObject({ comparisons: 64 * 3 * 2, left: 0, problems: [] });
   expect(await kv('repair -k default')).toMatch(/: [\d.]+ [kM]B verified, \d+ comparisons/);
@@ -126,5 +134,9 @@ it('repairs all copies, and says if a member is missing', { tags: 'thorough' }, 
   await expect(kv('repair --keyspace default')).rejects.toMatchObject({
     code: 'REPAIR_INCOMPLETE',
     message: expect.stringContaining('node-4') as unknown,
+  });
+  await expect(kv('erase --timeout 3s')).rejects.toMatchObject({
+    code: 'ERASURE_INCOMPLETE',
+    message: expect.stringContaining('node-4: the node does not answer') as unknown,
   });
 });

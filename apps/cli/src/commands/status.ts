@@ -1,5 +1,12 @@
 /** `kv status`: shows the members and the health of a cluster. */
-import { askNode, type ClusterActivity, describeOutlook, findProblems, type MemberFigures } from '@kv/admin-client';
+import {
+  askNode,
+  type ClusterActivity,
+  describeErasure,
+  describeOutlook,
+  findProblems,
+  type MemberFigures,
+} from '@kv/admin-client';
 import type { StatusView } from '@kv/node/formats';
 import { findEndpoint, narrowedTo } from '../admin/endpoint.ts';
 import { describeExpiring, findExpiring } from '../admin/expiring.ts';
@@ -40,7 +47,12 @@ export async function run({ options: { ca, check }, json, args, kv }: Invocation
     return { ...member, version, storedBytes, disk, catchingUp };
   });
   const document = { healthy: problems.length === 0, problems, ...status, members, expiring };
-  const notes = [...describeOutlook(status, plan, activity), ...expiring.map((each) => describeExpiring(each, kv))];
+  const { erasure } = status as StatusView;
+  const notes = [
+    ...(erasure === undefined ? [] : describeErasure(erasure)),
+    ...describeOutlook(status, plan, activity),
+    ...expiring.map((each) => describeExpiring(each, kv)),
+  ];
   const text = [...formatMembers(members), ...notes.map((line) => printable(line))].join('\n');
   if (!check || problems.length === 0) return { text, json: document };
   sayResult(json ? toJson(document, 2) : text);

@@ -189,5 +189,22 @@ export const members: Section = {
       examples: [['', 'repair everything, for example before you switch a server off']],
       load: () => import('../commands/repair.ts'),
     }),
+    define({
+      name: 'erase',
+      summary: 'erase deleted, replaced and expired values from the files of all nodes now',
+      about: [
+        'The command covers everything that was deleted before it began, also dropped keyspaces. It ends with 0 only when all nodes are done. The nodes may rewrite all their files, so the next backup is nearly a full one.',
+        'Nodes do this by themselves within 30 days, at a slower pace.',
+        'If a node or a directory holds the pass back, the command names it, and the exit code is 1. After that, and after Ctrl-C, the nodes go on.',
+      ],
+      forms: [''],
+      options: {
+        timeout: textOr('30s', 'DURATION', 'how long to wait for a node or a directory that holds the pass back'),
+        ca,
+      },
+      args: [0, 0],
+      examples: [['', 'erase the values of a customer whose keys you have deleted']],
+      load: () => import('../commands/erase.ts'),
+    }),
   ],
 };

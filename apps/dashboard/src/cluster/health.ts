@@ -98,6 +98,7 @@ function warningsOf(status: Status, members: readonly Member[], nowMs: number): 
     ...(healing?.members ?? [])
       .slice(0, maxNamed)
       .map((down) => `${down.name} has been down for ${formatDuration(down.downForMs)}: ${down.because}.`),
+    status.erasure?.isOverdue && 'The erasure of deleted values is overdue.',
     crowded.length > 0 && `Less than 5 % of the disk is free on ${formatNames(crowded.map((member) => member.name))}.`,
     validForMs <= 0 && `The certificate of ${name} has expired.`,
     validForMs > 0 && validForMs < soonMs && `The certificate of ${name} expires in ${formatDuration(validForMs)}.`,

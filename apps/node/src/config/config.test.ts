@@ -332,6 +332,7 @@ describe('the configuration', () => {
       'data',
       'dataCentre',
       'drain',
+      'eraseWithin',
       'hangDiskFile',
       'healAfter',
       'insecure',

@@ -205,6 +205,14 @@ const options = z.strictObject({
     .refine((ms) => ms >= 1000, { error: 'must be off, or a time of at least 1s, such as 7d' })
     .optional()
     .meta({ value: 'TIME', description: 'read and verify all files once in this time, or `off`: `7d` if not given' }),
+  eraseWithin: text
+    .transform((given) => (given === 'off' ? Number.POSITIVE_INFINITY : parseDuration(given)))
+    .refine((ms) => ms >= 10_000, { error: 'must be off, or a time of at least 10s, such as 30d' })
+    .optional()
+    .meta({
+      value: 'TIME',
+      description: 'erase deleted values from all files within this time, or `off`: `30d` if not given',
+    }),
   ...autoscalingOptions,
   hangDiskFile: text
     .optional()

@@ -116,6 +116,11 @@ export class ClusterNodeOptions {
    */
   readonly scrubIntervalMs: number = 7 * 24 * 3_600_000;
   /**
+   * Deleted, replaced and expired values leave all files within this time; with `Infinity`, only on request. Shorter: more
+   * passes, each of which may rewrite the whole store.
+   */
+  readonly eraseWithinMs: number = 30 * 86_400_000;
+  /**
    * With a finite interval, the status estimates the size of each keyspace. The member then measures its files at most
    * this often, if they have changed.
    */

@@ -40,6 +40,7 @@ import type { RepairDebt } from '../services/anti-entropy/repairer.ts';
 import { RequestedRepairs } from '../services/anti-entropy/requested-repairs.ts';
 import type { BackupBarrier } from '../services/backup/backup-barrier.ts';
 import type { KeyspaceHistory } from '../services/backup/keyspace-history.ts';
+import type { Erasure } from '../services/erasure/erasure.ts';
 import type { LostMembers } from '../services/lost-members/lost-members.ts';
 import type { MemberChange } from '../services/rebalance/member-change.ts';
 import type { MovePlans } from '../services/rebalance/move-plans.ts';
@@ -82,6 +83,7 @@ export class ClusterNode {
   readonly autoscaler: Pick<Scaling, 'status' | 'change'>;
   readonly repairs: RequestedRepairs;
   readonly scrubs: Pick<Scrubber, 'request' | 'progress'>;
+  readonly erasure: Pick<Erasure, 'request' | 'status'>;
   readonly room: Pick<Room, 'ofMembers'>;
   readonly copies: BackupBarrier;
   readonly keyspaceHistory: Pick<KeyspaceHistory, 'after'>;
@@ -114,6 +116,7 @@ export class ClusterNode {
     this.autoscaler = parts.scaling;
     this.repairs = new RequestedRepairs(parts);
     this.scrubs = parts.scrubber;
+    this.erasure = parts.erasure;
     this.room = parts.room;
     this.availability = parts.availability;
     this.redisAddresses = parts.redisAddresses;

@@ -16,6 +16,7 @@ import { forgetJournalIds } from '../replica/watch/journals.ts';
 import { readDotActor } from '../replica/dot-actor.ts';
 import { loadTrees } from '../replica/trees/saved-trees.ts';
 import type { SavedTree } from '../replica/trees/trees-file.ts';
+import { forgetErasure } from '../services/erasure/stored-erasure.ts';
 import { type OpenedFolder, openRemovedFolder } from '../services/hand-back/removed-store.ts';
 import { engineOptions } from './engine-options.ts';
 
@@ -115,7 +116,7 @@ export async function openParts<Member>(
   try {
     const savedTrees = previous === undefined ? [] : await loadTrees(ports, engine, previous);
     const identity = await raiseGeneration(fileSystem, engine, expected, previous);
-    if (restored) await Promise.all([forgetOthers(engine), forgetGenerations(engine)]);
+    if (restored) await Promise.all([forgetOthers(engine), forgetGenerations(engine), forgetErasure(engine)]);
     const topology = await loadTopology(engine, origin);
     if (restored) await forgetJournalIds(engine, topology.journals ?? []);
     checkSame('cluster', clusterId, topology.clusterId);

@@ -29,6 +29,7 @@ import type { Reach } from '../cluster/calls/reach.ts';
 import type { Responsiveness } from '../cluster/calls/responsiveness.ts';
 import { BallotCeiling } from '../cluster/clocks/ballot-ceiling.ts';
 import { BallotSource } from '../cluster/clocks/ballot-source.ts';
+import type { ExpiryClock } from '../cluster/clocks/certain-time.ts';
 import { MemberClocks } from '../cluster/clocks/member-clocks.ts';
 import { readCeiling, type StampSource } from '../cluster/clocks/stamp-source.ts';
 import { clusterService } from '../cluster/cluster-service.ts';
@@ -92,6 +93,7 @@ import { DirtyRanges, openHints } from '../services/handoff/hinted-handoff.ts';
 import { handoffService } from '../services/handoff/service.ts';
 import type { DataCentres } from '../services/data-centres/data-centres.ts';
 import { DamageRepair } from '../services/damage/damage-repair.ts';
+import { Erasure } from '../services/erasure/erasure.ts';
 import { LostMembers } from '../services/lost-members/lost-members.ts';
 import type { ContextTrimmer } from '../services/purge/context-trimmer.ts';
 import { ExpirySweeper } from '../services/purge/expiry-sweeper.ts';
@@ -157,6 +159,7 @@ export class Parts extends PartsBase implements Basics {
   readonly disk: DiskWatch = this.inputs.opened.disk;
   readonly fileSystem: FileSystem = this.inputs.opened.fileSystem;
   readonly dotActor: string = this.inputs.opened.dotActor;
+  readonly storageClock: ExpiryClock = this.inputs.opened.storageClock;
   readonly engine: StorageEngine = this.strategies.engine(this.inputs.opened.engine);
   /** The topology that this member currently uses. */
   readonly topology = (): PlacedTopology => this.store.current;
@@ -251,6 +254,7 @@ export class Parts extends PartsBase implements Basics {
   readonly room: Room = new Room(this);
   readonly damageRepair: DamageRepair = new DamageRepair(this);
   readonly scrubber: Scrubber = new Scrubber(this);
+  readonly erasure: Erasure = new Erasure(this);
   readonly rebalancer: Rebalancer = new Rebalancer(this);
   readonly scaling: Scaling = new Scaling(this, this.inputs.ports.autoscaler);
   readonly activity: ActivityReports = new ActivityReports(this, this.inputs.ports);
@@ -289,6 +293,7 @@ export class Parts extends PartsBase implements Basics {
     this.journalHandover,
     this.damageRepair,
     this.scrubber,
+    this.erasure,
     this.room,
     this.sizes,
     rebalanceService(this),

@@ -11,6 +11,7 @@ import { changeOf } from '../cluster/topology/places.ts';
 import type { KeyspaceSize } from '../replica/trees/keyspace-sizes.ts';
 import type { RepairDebt } from '../services/anti-entropy/repairer.ts';
 import type { DataCentreStatus } from '../services/data-centres/data-centres.ts';
+import type { ErasureStatus } from '../services/erasure/erasure-status.ts';
 import type { HandBackStatus } from '../services/hand-back/hand-back.ts';
 import { type HintStatus, hintStatus } from '../services/handoff/hinted-handoff.ts';
 import type { HealingStatus } from '../services/lost-members/lost-members.ts';
@@ -80,6 +81,8 @@ export interface NodeStatus {
   readonly lostRanges: number;
   /** How far this member has verified its files. */
   readonly scrub?: ScrubStatus;
+  /** How far the cluster has erased deleted values from its files. */
+  readonly erasure?: ErasureStatus;
   /** The names of the members that lack room for their incoming copies. Absent if every member has room. */
   readonly waitingForRoom?: readonly string[];
   /** For each owner: the hints stored here, and those replayed or dropped since this member started. */
@@ -182,6 +185,7 @@ export function statusOf(parts: Parts, { heldBytes, watchBytes }: Admission): No
     ...(purgeDebt !== undefined && { purgeDebt }),
     lostRanges: parts.losses.ranges.length,
     scrub: parts.scrubber.status(),
+    erasure: parts.erasure.status(),
     ...(waitingForRoom !== undefined && { waitingForRoom }),
     hints: hintStatus(parts),
     requestBytes: heldBytes,

@@ -38,6 +38,8 @@ import { RangeTree } from '../replica/trees/range-tree.ts';
 import { CaughtUp } from '../services/anti-entropy/caught-up.ts';
 import { isNewerVersion } from '../services/anti-entropy/exchange-driver.ts';
 import { DataCentres } from '../services/data-centres/data-centres.ts';
+import { PassSteps } from '../services/erasure/pass-steps.ts';
+import { StoredErasure } from '../services/erasure/stored-erasure.ts';
 import { mergeRecord } from '../services/hand-back/merge-record.ts';
 import { HintStore } from '../services/handoff/hint-store.ts';
 import { type HealingRules, healingRules } from '../services/lost-members/rules.ts';
@@ -101,6 +103,8 @@ export class Strategies {
   readonly reach: Factory<typeof Reach> = (...given) => new Reach(...given);
   readonly caughtUp: Factory<typeof CaughtUp> = (...given) => new CaughtUp(...given);
   readonly dataCentres: Factory<typeof DataCentres> = (...given) => new DataCentres(...given);
+  readonly erasureSteps: Factory<typeof PassSteps> = (...given) => new PassSteps(...given);
+  readonly storedErasure: Factory<typeof StoredErasure> = (...given) => new StoredErasure(...given);
 }
 
 export const defaultStrategies: Strategies = new Strategies();

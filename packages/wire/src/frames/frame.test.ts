@@ -448,6 +448,11 @@ describe('the frozen bytes', () => {
     ],
     [{ type: 'activity-request', samples: true }, '01'],
     [{ type: 'history-request', span: '1h' }, '02'],
+    [{ type: 'erasure-wanted', id: 1, requestId: 2 }, '000000000001 000000000002'],
+    [
+      { type: 'erasure-poll', mayRewrite: true, progress: { percent: 2, bytesWritten: 3, holds: [] } },
+      '00 01 02 0000000000000003 00000000 00',
+    ],
   ])('of $type', (message, bytes) => {
     expect(bodyOf(message)).toBe(bytes.replaceAll(' ', ''));
   });

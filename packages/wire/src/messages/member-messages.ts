@@ -3,6 +3,7 @@ import type { MessageLayouts } from '../layout/composites.ts';
 import { type ActivityMessage, activityMessages } from './activity.ts';
 import { type AtomicStepMessage, atomicStepMessages } from './atomic.ts';
 import { type CentreMessage, centreMessages } from './centres.ts';
+import { type ErasureMessage, erasureMessages } from './erasure.ts';
 import { type KeptJournalMessage, keptJournalMessages } from './kept-journal.ts';
 import { type JournalMessage, journalMessages } from './prefix-watch.ts';
 import { type GossipMessage, gossipMessages } from './gossip.ts';
@@ -26,6 +27,7 @@ export type MemberMessage =
   | ActivityMessage
   | AtomicStepMessage
   | CentreMessage
+  | ErasureMessage
   | GossipMessage
   | HealingMessage
   | HealthMessage
@@ -49,6 +51,7 @@ export const memberMessages: MessageLayouts<MemberMessage> = {
   ...activityMessages,
   ...atomicStepMessages,
   ...centreMessages,
+  ...erasureMessages,
   ...gossipMessages,
   ...healingMessages,
   ...healthMessages,

@@ -46,6 +46,8 @@ const replyTypes = {
   'load-told': 'scaling-told',
   'absence-query': 'absence-reply',
   'centre-query': 'centre-report',
+  'erasure-wanted': 'erasure-report',
+  'erasure-poll': 'erasure-report',
   'activity-request': 'activity-report',
   'history-request': 'history-report',
   'topology-request': 'topology',

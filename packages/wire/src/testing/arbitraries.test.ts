@@ -17,6 +17,7 @@ import {
 } from '../index.ts';
 import { maxContextBytes, type MessageType, vacant } from '../internal.ts';
 import { activityMessages } from './activity-arbitraries.test.ts';
+import { erasureMessages } from './erasure-arbitraries.test.ts';
 import { changeMessages } from './change-arbitraries.test.ts';
 import { centreMessages } from './centre-arbitraries.test.ts';
 import { healingMessages } from './healing-arbitraries.test.ts';
@@ -282,6 +283,7 @@ const foundSibling = record({ version, ...contentFields });
 export const messages: { readonly [Type in MessageType]: Arbitrary<Extract<Message, { type: Type }>> } = {
   ...activityMessages,
   ...atomicMessages,
+  ...erasureMessages,
   ...pageMessages,
   ...roomMessages,
   ...scanValueMessages,

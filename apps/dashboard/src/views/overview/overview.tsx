@@ -8,6 +8,7 @@ import { HealthBanner } from '../../parts/health-banner.tsx';
 import { Card, Facts } from '../../parts/layout.tsx';
 import { Rebalance } from '../../parts/rebalance.tsx';
 import { Autoscaler } from './autoscaler.tsx';
+import { Erasure } from './erasure.tsx';
 import { KeyspaceTable } from './keyspace-table.tsx';
 import { MemberTable } from './member-table.tsx';
 
@@ -27,6 +28,7 @@ export function Overview(props: ClusterViewProps): VNode {
         <div class="stack wide">
           <Repair members={cluster.members} />
           <Autoscaler scaling={status.scaling} idleCores={status.idleCores} />
+          <Erasure erasure={status.erasure} />
         </div>
       </div>
     </>

@@ -18,6 +18,7 @@ import { addFoundingRoute } from './cluster/founding-route.ts';
 import { addFramesRoute } from './cluster/frames-route.ts';
 import { addDataCentreRoute } from './cluster/data-centre-route.ts';
 import { addDiskRoutes, type DiskRoutesDependencies } from './cluster/disk-routes.ts';
+import { addErasureRoutes, type ErasureRoutesDependencies } from './cluster/erasure-routes.ts';
 import { addMaintenanceRoutes, type MaintenanceRoutesDependencies } from './cluster/maintenance-routes.ts';
 import { addMemberRoutes, type MemberRoutesDependencies } from './cluster/member-routes.ts';
 import { addPlanRoutes, type PlanRoutesDependencies } from './cluster/plan-routes.ts';
@@ -59,6 +60,7 @@ export interface HttpAppDependencies extends ClusterRoutesDependencies, MetricsD
     ReturnType<ActivityRouteDependencies['member']> &
     ReturnType<BackupRoutesDependencies['member']> &
     ReturnType<DiskRoutesDependencies['member']> &
+    ReturnType<ErasureRoutesDependencies['member']> &
     ReturnType<HistoryRouteDependencies['member']> &
     ReturnType<RepairRoutesDependencies['member']> &
     ReturnType<MaintenanceRoutesDependencies['member']> &
@@ -147,6 +149,7 @@ export function createHttpApp(dependencies: HttpAppDependencies): HttpApp {
   addSplitRoute(app, dependencies);
   addRepairRoutes(app, dependencies);
   addDiskRoutes(app, dependencies);
+  addErasureRoutes(app, dependencies);
   if (copy !== undefined && lastBackup !== undefined) addBackupRoutes(app, { member, copy, lastBackup });
   if (keptLog !== undefined) addLogRoutes(app, keptLog);
   addRemovalRoute(app, dependencies);

@@ -77,6 +77,8 @@ export class CertainTime {
 export interface ExpiryClock extends StorageClock {
   /** The source of the time. While it is `undefined`, nothing expires: the member's own wall clock may be wrong. */
   certain: CertainTime | undefined;
+  /** A time that is certain for all members, in milliseconds since 1970. Values that expired by then need no grace period. */
+  certainForAllMs: number;
 }
 
 export function storageClock(
@@ -85,7 +87,8 @@ export function storageClock(
 ): ExpiryClock {
   const storage: ExpiryClock = {
     certain: undefined,
-    now: () => Math.max(0, (storage.certain?.nowMs() ?? 0) - expiredKeptMs),
+    certainForAllMs: 0,
+    now: () => Math.max(storage.certainForAllMs, (storage.certain?.nowMs() ?? 0) - expiredKeptMs),
     monotonicMs: () => clock.monotonicMs(),
     pause: (milliseconds) => new Promise((resolve) => timers.set(milliseconds, resolve)),
     nextTurn: timers.nextTurn?.bind(timers),

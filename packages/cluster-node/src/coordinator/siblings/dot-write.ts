@@ -31,6 +31,8 @@ import type { Answer, ReplicaCall, RequestContext } from '../request/request-dri
 import type { RequestPlan } from '../request/request-plan.ts';
 import { rawBytes, withoutExpiredSiblings } from './stored-set.ts';
 
+export type DotDependencies = Pick<CoordinatorDependencies, 'clocks' | 'dotActor' | 'hlc' | 'strategies' | 'topology'>;
+
 export const dotRequirements: Requirements = { ...atOwner, kinds: ['siblings'], needsIntact: true };
 
 export function writeWithDot(
@@ -130,8 +132,8 @@ const reasons: Readonly<Record<string, WriteFailure>> = {
  * @param clockMs this member's clock. The new dot is higher, so no dot is assigned twice, even if the set was purged
  * @throws SiblingError
  */
-function withWrite(
-  { dotActor: actor, strategies, topology, clocks, hlc }: CoordinatorDependencies,
+export function withWrite(
+  { dotActor: actor, strategies, topology, clocks, hlc }: DotDependencies,
   { id, context: claimed, value }: Pick<SiblingWrite<SiblingValue>, 'id' | 'context' | 'value'>,
   set: SiblingSet<SiblingValue>,
   clockMs: number,

@@ -46,6 +46,10 @@ export class Leftovers {
     return noteOf(range);
   }
 
+  get isEmpty(): boolean {
+    return this.#noted.size === 0;
+  }
+
   /** See `Service.ownRecords`. */
   ownRecords(): BatchOperation[] {
     return [...this.#noted.values()].flat().map(noteOf);

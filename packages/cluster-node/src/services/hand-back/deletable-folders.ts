@@ -1,4 +1,4 @@
-/** Keeps the folders whose hand-back is complete until this node needs their disk space, and then deletes them. */
+/** Keeps the folders whose hand-back is complete until this node needs their disk space, or erases deleted values. */
 import type { FileSystem } from '@kv/lsm-storage/core';
 import { withFile } from '@kv/lsm-storage/internal';
 import type { Uses } from '../../base/basics.ts';
@@ -7,6 +7,8 @@ import type { RemovedFolder } from '../../base/ports.ts';
 export interface DeletableFoldersParts extends Uses<'engine' | 'faults' | 'log'> {
   readonly room: { readonly shortage: string | undefined };
 }
+
+type OnDeleted = (folder: RemovedFolder) => void;
 
 export class DeletableFolders {
   readonly #parts: DeletableFoldersParts;
@@ -35,18 +37,29 @@ export class DeletableFolders {
   }
 
   /** Deletes folders until the node has enough space. It never rejects. */
-  async deleteIfNeeded(onDeleted: (folder: RemovedFolder) => void): Promise<void> {
-    const { engine, faults, log, room } = this.#parts;
+  deleteIfNeeded(onDeleted: OnDeleted): Promise<void> {
+    const { engine, room } = this.#parts;
+    const isNeeded = (): boolean => room.shortage !== undefined || engine.stats().diskFull;
+    return this.#deleteWhile(isNeeded, 'this node needs the disk space', onDeleted);
+  }
+
+  /** It never rejects. */
+  deleteAll(onDeleted: OnDeleted): Promise<void> {
+    return this.#deleteWhile(() => true, 'it may hold deleted values', onDeleted);
+  }
+
+  async #deleteWhile(isNeeded: () => boolean, reason: string, onDeleted: OnDeleted): Promise<void> {
+    const { faults, log } = this.#parts;
     if (this.#isDeleting) return;
     this.#isDeleting = true;
     for (const folder of this.#sizes.keys()) {
-      if (room.shortage === undefined && !engine.stats().diskFull) break;
+      if (!isNeeded()) break;
       // The free space grows during the deletion. If the deletion fails, no plan may count on these bytes either.
       this.#sizes.set(folder, 0);
       try {
         await folder.delete?.();
         this.forget(folder);
-        const because = 'its hand-back is complete, and this node needs the disk space';
+        const because = `its hand-back is complete, and ${reason}`;
         log.info('removed-folder-deleted', { folder: folder.path, because });
         onDeleted(folder);
       } catch (error) {

@@ -114,6 +114,12 @@ export class HandBack implements Service {
     );
   }
 
+  /** Deletes the folders whose hand-back is complete, and returns this member's other folders. */
+  async deleteMerged(): Promise<readonly HandBackProgress[]> {
+    await this.#deletable.deleteAll((folder) => this.#forget(folder));
+    return this.#progress();
+  }
+
   async close(): Promise<void> {
     await Promise.all(Array.from(this.#running.values(), (merge) => merge.close()));
   }

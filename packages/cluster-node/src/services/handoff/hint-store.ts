@@ -67,6 +67,11 @@ export type { Hint, HintMeta, HintsOfRange };
 export class HintStore {
   readonly ledger: HintLedger;
   readonly reader: HintReader;
+  /**
+   * Values with a stamp up to this time, in milliseconds since 1970, count as too old. They may have been deleted, and a late hint would
+   * write them to the disk after their erasure.
+   */
+  erasedUpToMs = -1;
   readonly #dependencies: HintStoreDependencies;
   /** Partitions with hints that were unreadable at the start, or were damaged since. */
   readonly #uncounted = new Set<number>();
@@ -98,7 +103,9 @@ export class HintStore {
     const admit = (): HintAdmission =>
       this.#dependencies.isClosed?.() === true || this.#deleteRanges.has(nameOfGroup(hint))
         ? 'full'
-        : this.ledger.admit(hint.intendedOwner, bytes, version.ms, clock.wallMs());
+        : version.ms <= this.erasedUpToMs && !isTombstoneMeta(record.meta)
+          ? 'too-old'
+          : this.ledger.admit(hint.intendedOwner, bytes, version.ms, clock.wallMs());
     let admission = admit();
     const refuse = (cause: 'full' | 'too-old'): void => {
       this.tellDropped(hint, 1, cause);

@@ -3,6 +3,7 @@ import type { NodeStatus } from '@kv/cluster-node';
 import { consistencyLevels } from '@kv/quorum';
 import { z } from 'zod';
 import { scrubStatusSchema } from './disk-routes.ts';
+import { erasureSchema } from './erasure-routes.ts';
 import { healingSchema } from './maintenance-routes.ts';
 import { healthSchema } from './member-health.ts';
 import { scalingSchema, withoutHotSpot } from './scaling-route.ts';
@@ -306,6 +307,7 @@ export const statusSchema = z.object({
     description: 'Ranges with corrupted data on its disk that are not restored from their other owners yet.',
   }),
   scrub: scrubStatusSchema.optional(),
+  erasure: erasureSchema.optional(),
   waitingForRoom: z.array(z.string()).readonly().optional().meta({
     description: 'Names of the nodes that receive no replicas until their disks have space again.',
   }),

@@ -33,6 +33,7 @@ beforeAll(async () => {
     dataCentres: [{ name: 'paris', reachable: true, behind: true, waitingWrites: 1, completeUntil: 1 }],
     repairDebt: { ...range, peer: id },
     purgeDebt: { ...range, member: id, reason: 'MEMBER_AWAY' },
+    erasure: { erasedUpToMs: 1, completedId: 1, isOverdue: false, heldBy: [], waitingFor: [] },
     scaling: {
       members: 1,
       wanted: 1,

@@ -14,7 +14,13 @@ import {
 } from './collectors.ts';
 import { addDataCentreMetrics } from './data-centre-metrics.ts';
 import { addClockOffsetMetric, addHintMetrics, nameOf } from './peer-metrics.ts';
-import { addHandBackMetrics, addHealthMetrics, addSizeMetrics, addWorkMetrics } from './status-metrics.ts';
+import {
+  addErasureMetrics,
+  addHandBackMetrics,
+  addHealthMetrics,
+  addSizeMetrics,
+  addWorkMetrics,
+} from './status-metrics.ts';
 
 interface MetricName {
   readonly name: string;
@@ -103,6 +109,7 @@ export class NodeMetrics {
   readonly #recordHealth = addHealthMetrics(this.#registry);
   readonly #recordWork = addWorkMetrics(this.#registry);
   readonly #recordHandBacks = addHandBackMetrics(this.#registry);
+  readonly #recordErasure = addErasureMetrics(this.#registry);
   readonly #recordSizes = addSizeMetrics(this.#registry);
   readonly #recordClockOffsets = addClockOffsetMetric(this.#registry);
   readonly #recordHints = addHintMetrics(this.#registry);
@@ -233,6 +240,7 @@ export class NodeMetrics {
     this.#recordHealth(status);
     this.#recordWork(status);
     this.#recordHandBacks(status);
+    this.#recordErasure(status);
     this.#recordSizes(status);
     this.#requestBytes.set(status.requestBytes);
     this.#watchBytes.set(status.watchBytes ?? 0);

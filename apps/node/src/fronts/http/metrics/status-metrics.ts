@@ -52,6 +52,23 @@ export function addHandBackMetrics(registry: Registry): (status: NodeStatus) => 
   };
 }
 
+export function addErasureMetrics(registry: Registry): (status: NodeStatus) => void {
+  const gauge = (name: string, help: string): Gauge => new Gauge({ name, help, registers: [registry] });
+  const moment = gauge(
+    'kv_erased_up_to_timestamp_seconds',
+    'Values that were deleted before this time are in no file of any node. Absent if no such time is known.',
+  );
+  const overdue = gauge(
+    'kv_erasure_overdue',
+    '1 while the files may hold deleted values that are older than the limit.',
+  );
+  return ({ erasure }) => {
+    if (erasure?.erasedUpToMs === undefined) moment.remove();
+    else moment.set(erasure.erasedUpToMs / 1000);
+    overdue.set(erasure?.isOverdue ? 1 : 0);
+  };
+}
+
 export function addSizeMetrics(registry: Registry): (status: NodeStatus) => void {
   const gauge = (name: string, help: string) =>
     new Gauge({ name, help, labelNames: ['keyspace'], registers: [registry] });

@@ -1,0 +1,28 @@
+import type { VNode } from 'preact';
+import type { Status } from '../../api/types.ts';
+import { asSentence, formatDuration, formatShare } from '../../base/format.ts';
+import { Card, Facts } from '../../parts/layout.tsx';
+
+/** A node of an older release reports no erasure. */
+export function Erasure({ erasure }: Pick<Status, 'erasure'>): VNode | null {
+  if (erasure === undefined) return null;
+  const { erasedUpToMs, withinMs, pass, heldBy } = erasure;
+  const moment = erasedUpToMs === undefined ? '–' : new Date(erasedUpToMs).toLocaleString('en-GB');
+  const schedule =
+    withinMs === undefined
+      ? 'Only kv erase removes deleted values from the files.'
+      : `Deleted values leave the files within ${formatDuration(withinMs)}, or at once with kv erase.`;
+  return (
+    <Card title="Erasure">
+      <div class="body stack">
+        <div class="figures">
+          <Facts of={{ 'Erased up to': moment }} />
+        </div>
+        <p class="muted">
+          {pass === undefined ? schedule : `A pass is at ${formatShare(pass.share)}.`}
+          {heldBy.map(({ member, message }) => ` It waits for ${member}. ${asSentence(message)}`)}
+        </p>
+      </div>
+    </Card>
+  );
+}

@@ -1,0 +1,51 @@
+import { once } from 'node:events';
+import { createServer, type Server } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { afterEach, expect, it } from 'vitest';
+import { describeErasure, type ErasureStatus, eraseValues } from './erasure.ts';
+
+const idle: ErasureStatus = { completedId: 0, isOverdue: false, heldBy: [], waitingFor: [] };
+const down = { member: 'node-3', reason: 'down', message: 'the node does not answer' };
+const servers: Server[] = [];
+afterEach(() => servers.splice(0).forEach((server) => server.close()));
+
+/** Starts a node that gives these answers in order, and then repeats the last one. */
+async function nodeWith(...answers: (readonly [status: number, body: object])[]): Promise<string> {
+  const server = createServer((_, response) => {
+    const [status, body] = (answers.length > 1 ? answers.shift() : answers[0]) ?? [500, {}];
+    response.writeHead(status).end(JSON.stringify(body));
+  });
+  servers.push(server);
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  return `127.0.0.1:${(server.address() as AddressInfo).port}`;
+}
+
+it('eraseValues() ignores an earlier pass, and asks the next node when one stops', async () => {
+  const first = await nodeWith(
+    [202, { requestId: 7 }],
+    [200, { ...idle, completedId: 6 }],
+    [503, { code: 'NOT_READY' }],
+  );
+  const second = await nodeWith([200, { ...idle, completedId: 8 }]);
+  expect(await eraseValues([first, second])).toMatchObject({ isComplete: true, completedId: 8 });
+});
+
+it('eraseValues() gives up when a node holds the pass back', async () => {
+  const node = await nodeWith([202, { requestId: 7 }], [200, { ...idle, heldBy: [down] }]);
+  expect(await eraseValues([node], { timeoutMs: 1 })).toMatchObject({ isComplete: false, heldBy: [down] });
+});
+
+it.each([
+  [404, 'NOT_FOUND', 'MEMBERS_TOO_OLD'],
+  [403, 'FORBIDDEN', 'FORBIDDEN'],
+])('eraseValues() turns the answer %i %s into %s', async (status, code, thrown) => {
+  await expect(eraseValues([await nodeWith([status, { code }])])).rejects.toMatchObject({ code: thrown });
+});
+
+it('describeErasure() names the moment, the missed limit and the obstacles', () => {
+  expect(describeErasure(idle)).toEqual(['deleted values may still be in the files']);
+  expect(describeErasure({ ...idle, erasedUpToMs: 1999, isOverdue: true, heldBy: [down] })).toEqual([
+    'deleted values are erased up to 1970-01-01T00:00:01Z, and their erasure is overdue',
+    'erasure waits for node-3: the node does not answer',
+  ]);
+});

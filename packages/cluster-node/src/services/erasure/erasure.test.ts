@@ -1,0 +1,205 @@
+// @module-tag thorough
+import { setImmediate } from 'node:timers/promises';
+import { zeroStamp } from '@kv/quorum';
+import { decodeFrame, type Message } from '@kv/wire';
+import { afterEach, expect, it } from 'vitest';
+import { TestCluster, type TestClusterSettings } from '../../testing/test-cluster.ts';
+import type { TestMember } from '../../testing/test-member.ts';
+import type { ErasureStatus } from './erasure-status.ts';
+
+const keyspaces = [
+  { name: 'carts', replicas: 3, conflict: 'siblings' },
+  { name: 'strong', replicas: 3, mode: 'strong' },
+] as const;
+const encoder = new TextEncoder();
+
+let cluster: TestCluster;
+let [first, second, third] = [] as unknown as [TestMember, TestMember, TestMember];
+afterEach(() => cluster.close());
+
+async function start(settings: Partial<TestClusterSettings> = {}): Promise<void> {
+  cluster = await TestCluster.start({ turn: setImmediate, partitions: 8, keyspaces, ...settings });
+  [first, second, third] = cluster.members as [TestMember, TestMember, TestMember];
+  await cluster.elapse(3000);
+}
+
+const statusAt = ({ node }: TestMember): ErasureStatus => node!.erasure.status();
+const running = (): TestMember[] => cluster.members.filter(({ node }) => node !== undefined);
+const untilServed = (id: number) =>
+  cluster.elapseUntil(() => running().every((each) => statusAt(each).completedId >= id));
+const erase = (at = second): Promise<void> => untilServed(at.node!.erasure.request());
+const untilHeld = () => cluster.elapseUntil(() => statusAt(first).heldBy.length > 0);
+
+/** Returns the addresses of the members that have the text in a file. */
+async function holders(text: string): Promise<string[]> {
+  const found: string[] = [];
+  for (const { address, disk } of cluster.members) {
+    const names = (await disk.list('')).filter((name) => name.includes('.'));
+    if (names.some((name) => Buffer.from(disk.contents(name)).includes(text))) found.push(address);
+  }
+  return found;
+}
+
+async function putAndDelete(text: string): Promise<void> {
+  await cluster.put(first, 'key', text);
+  await cluster.delete(first, 'key');
+}
+
+function sentMessages(): Message[] {
+  const sent: Message[] = [];
+  cluster.tap((message) => void (message.type.startsWith('erasure-') && sent.push(message)));
+  return sent;
+}
+
+it('request() erases expired values of all kinds, and spares a sibling that lives', async () => {
+  await start();
+  await cluster.put(first, 'a', 'secret 1', { ttlMs: 1000 });
+  await cluster.put(first, 'b', 'secret 2', { keyspace: 'carts', ttlMs: 1000 });
+  await cluster.put(first, 'b', 'living', { keyspace: 'carts' });
+  const to = { type: 'put', value: encoder.encode('secret 3'), contentType: 'text/plain', ttlMs: 1000 } as const;
+  await cluster.change(first, 'c', undefined, { to });
+  await cluster.elapse(1500);
+  for (const n of [1, 2, 3]) expect(await holders(`secret ${n}`)).toHaveLength(3);
+  await erase();
+  expect(await holders('secret')).toEqual([]);
+  expect(await cluster.get(third, 'b', { keyspace: 'carts' })).toMatchObject({ outcome: 'found' });
+  expect(await holders('living')).toHaveLength(3);
+});
+
+it('the moment lies between the request and the end of the pass, and survives a restart and a join', async () => {
+  await start();
+  const requestedMs = cluster.time.wallMs();
+  await erase();
+  const { erasedUpToMs } = statusAt(first);
+  expect(erasedUpToMs).toBeGreaterThan(requestedMs - 100);
+  expect(erasedUpToMs).toBeLessThan(cluster.time.wallMs());
+  await cluster.kill(third);
+  await cluster.restart(third);
+  const added = await cluster.addMember();
+  await cluster.elapse(3000);
+  expect([third, added].map((each) => statusAt(each).erasedUpToMs)).toEqual([erasedUpToMs, erasedUpToMs]);
+});
+
+it('a node that is down holds the moment back, while the others rewrite their files', async () => {
+  await start();
+  await cluster.put(first, 'key', 'secret');
+  await cluster.elapse(500);
+  await cluster.kill(third);
+  await cluster.delete(first, 'key');
+  const id = second.node!.erasure.request();
+  await cluster.elapse(20_000);
+  expect(statusAt(second)).toMatchObject({ completedId: 0, heldBy: [{ member: 'node-3', reason: 'down' }] });
+  expect(await holders('secret')).toEqual([third.address]);
+  await cluster.restart(third);
+  await untilServed(id);
+  expect(await holders('secret')).toEqual([]);
+});
+
+it('a pass resumes its last step after all nodes have restarted', async () => {
+  await start();
+  await third.node!.copies.log.begin('backup');
+  await putAndDelete('secret');
+  const id = first.node!.erasure.request();
+  await untilHeld();
+  const { pass, heldBy } = statusAt(first);
+  expect(heldBy).toMatchObject([{ member: 'node-3', reason: 'kept-log' }]);
+  for (const member of cluster.members) await cluster.kill(member);
+  for (const member of cluster.members) await cluster.restart(member);
+  await third.node!.copies.log.end('backup');
+  await untilServed(id);
+  expect(statusAt(first).completedId).toBe(pass?.id);
+});
+
+it('the timer erases within the limit, in turns, and sends nothing before a pass is due', async () => {
+  await start({ options: { eraseWithinMs: 45_000 } });
+  const sent = sentMessages();
+  await putAndDelete('secret');
+  await cluster.elapse(25_000);
+  expect(sent).toEqual([]);
+  await cluster.elapse(16_000);
+  expect(await holders('secret')).toEqual([]);
+  expect(statusAt(third)).toMatchObject({ isOverdue: false, erasedUpToMs: expect.any(Number) as unknown });
+  const polls = sent.filter((message) => message.type === 'erasure-poll' && message.pass?.step === 'rewrite');
+  expect(polls.slice(0, 2)).toMatchObject([{ mayRewrite: false }, { mayRewrite: false }]);
+});
+
+it('a missed limit is overdue, and is logged', async () => {
+  await start({ options: { eraseWithinMs: 15_000 } });
+  await erase();
+  await cluster.kill(third);
+  await cluster.elapse(16_000);
+  expect(statusAt(second)).toMatchObject({ isOverdue: true, heldBy: [{ member: 'node-3' }] });
+  expect(second.warned).toContain('erasure-overdue');
+});
+
+it('no pass begins while a node runs release 0.10.0', async () => {
+  await start({ options: { eraseWithinMs: 15_000 } });
+  const sent = sentMessages();
+  const hello = third.node!.hello('node');
+  for (const { node } of [first, second]) node!.checkHello({ ...hello, highestProtocol: 10 });
+  // The third node stands for the old one, so its own timer must not count.
+  const received: string[] = [];
+  third.intercept = (frame, from) => {
+    received.push(decodeFrame(frame).message.type);
+    third.node!.receive(from, frame);
+  };
+  expect(() => second.node!.erasure.request()).toThrow(expect.objectContaining({ code: 'MEMBERS_TOO_OLD' }));
+  await cluster.elapse(12_000);
+  expect(sent.filter(({ type }) => type === 'erasure-poll')).toEqual([]);
+  expect(statusAt(second).heldBy).toMatchObject([{ member: 'node-3', reason: 'too-old' }]);
+  for (const { node } of [first, second]) node!.checkHello(hello);
+  await untilServed(1);
+  expect(received).toContain('erasure-poll');
+});
+
+it('a late hint cannot bring an erased value back to a disk', async () => {
+  await start({ members: 4 });
+  const version = { ...zeroStamp, ms: Math.trunc(cluster.time.wallMs()), actor: '1'.repeat(32) };
+  await cluster.put(first, 'key', 'secret', { version });
+  await cluster.delete(first, 'key');
+  await erase();
+  const { owners, others } = cluster.placesOf('key');
+  await cluster.kill(owners[0]!);
+  await cluster.put(others[0]!, 'key', 'secret', { version });
+  await cluster.put(others[0]!, 'key', 'fresh');
+  await cluster.elapse(3000);
+  expect([await holders('secret'), await holders('fresh')].map(({ length }) => length)).toEqual([0, 3]);
+});
+
+it('the return of a removed server withdraws the moment, until a pass has deleted its old directory', async () => {
+  await start({ members: 4, options: { removeDownAfterMs: 4000 } });
+  const lost = cluster.members[3]!;
+  await cluster.kill(lost);
+  await cluster.elapseUntil(() => first.node!.topology.member(lost.id) === undefined);
+  await erase();
+  const before = statusAt(first);
+  const returned = await cluster.addMember({ formerly: lost });
+  expect([before.erasedUpToMs, statusAt(first).erasedUpToMs]).toEqual([expect.any(Number), undefined]);
+  await untilServed(before.completedId + 1);
+  expect(returned.predecessors).toEqual([]);
+  expect(statusAt(first).erasedUpToMs).toBeGreaterThan(before.erasedUpToMs!);
+});
+
+it('a directory of a removed node that was not handed back holds the pass, and stays', async () => {
+  await start();
+  await third.disk.createDirectory('removed-1');
+  const id = first.node!.erasure.request();
+  await untilHeld();
+  expect(statusAt(first).heldBy).toMatchObject([
+    { member: 'node-3', message: expect.stringContaining('removed-1') as unknown },
+  ]);
+  await third.disk.removeDirectory('removed-1');
+  await untilServed(id);
+});
+
+it('the moment follows clocks that were ahead during the pass, and is forgotten if the node was stopped', async () => {
+  await start();
+  for (const member of cluster.members) member.clockAheadMs = 600_000;
+  await cluster.elapse(3000);
+  await erase();
+  await cluster.stop(third);
+  for (const member of cluster.members) member.clockAheadMs = 0;
+  await cluster.restart(third);
+  expect(statusAt(first).erasedUpToMs).toBeLessThan(cluster.time.wallMs());
+  expect(statusAt(third).erasedUpToMs).toBeUndefined();
+});

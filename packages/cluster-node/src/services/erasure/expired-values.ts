@@ -1,0 +1,147 @@
+/**
+ * Removes the expired values that the storage engine cannot drop by itself: those of strong keyspaces, and siblings. Each needs a write,
+ * which the first owner of its range makes. It also finds old intents, because a key keeps its old value until its intent is released.
+ */
+import type { KeyedEntry } from '@kv/lsm-storage/core';
+import type { SiblingSet } from '@kv/quorum';
+import { decodeRecordMeta, decodeRegisterMeta, decodeRegisterValue, decodeSiblings, type SiblingValue } from '@kv/wire';
+import { acceptedKindIn, type ErasurePass, hasIntentIn } from '@kv/wire/internal';
+import type { Uses } from '../../base/basics.ts';
+import { partitioningOf } from '../../base/partitioning.ts';
+import type { Range, RecordKey } from '../../base/range.ts';
+import { isExpired } from '../../base/record.ts';
+import type { StampSource } from '../../cluster/clocks/stamp-source.ts';
+import { kindIn, ownersIn, rangesIn } from '../../cluster/topology/ranges.ts';
+import { type DotDependencies, withWrite } from '../../coordinator/siblings/dot-write.ts';
+import { withoutExpiredSiblings } from '../../coordinator/siblings/stored-set.ts';
+import type { Losses } from '../../replica/ranges/losses.ts';
+import type { RangeOwnership } from '../../replica/ranges/range-ownership.ts';
+import { keysOf, registers, versionedRecords } from '../../replica/ranges/range-records.ts';
+import type { Replica } from '../../replica/replica.ts';
+import type { RangeTrees } from '../../replica/trees/range-trees.ts';
+import type { RecordCopy } from '../anti-entropy/record-copy.ts';
+
+export interface ExpiredValuesParts extends DotDependencies, Uses<'engine' | 'scheduler' | 'self'> {
+  readonly losses: Losses;
+  readonly ownership: RangeOwnership;
+  readonly records: RecordCopy;
+  readonly replica: Replica;
+  readonly stamps: StampSource;
+  readonly trees: RangeTrees;
+}
+
+const batchEntries = 256;
+const writesAtOnce = 16;
+
+export class ExpiredValues {
+  /** The ranges in which no sweep has come out clean yet. */
+  readonly rangesLeft: Set<Range>;
+  readonly #parts: ExpiredValuesParts;
+  readonly #pass: ErasurePass;
+
+  constructor(parts: ExpiredValuesParts, pass: ErasurePass) {
+    const topology = parts.topology();
+    const leads = (range: Range): boolean =>
+      kindIn(topology, range) !== 'plain' && ownersIn(topology, range)[0] === parts.self;
+    this.#parts = parts;
+    this.#pass = pass;
+    this.rangesLeft = new Set(rangesIn(topology).filter(leads));
+  }
+
+  /**
+   * Sweeps each range that is left. A range in which it finds something stays, because the write may fail, or meet an intent.
+   * @throws StorageError if a record cannot be read
+   */
+  async sweep(signal: { readonly aborted: boolean }): Promise<void> {
+    for (const range of this.rangesLeft) if (await this.#sweepRange(range, signal)) this.rangesLeft.delete(range);
+  }
+
+  /** Resolves to true if the range has nothing to remove. */
+  async #sweepRange(range: Range, signal: { readonly aborted: boolean }): Promise<boolean> {
+    const { engine, records, scheduler, topology, trees } = this.#parts;
+    const kind = kindIn(topology(), range);
+    const seen = trees.peek(range);
+    if (kind === undefined || (seen?.complete === true && seen.tree.entries === 0)) return true;
+    const partitioning = partitioningOf(topology().state);
+    const rules = kind === 'strong' ? registers : versionedRecords;
+    const remove = (key: Uint8Array): Promise<unknown> =>
+      kind === 'strong' ? records.expire({ ...range, key }) : this.#removeSiblings({ ...range, key });
+    let after: Uint8Array | undefined;
+    const readBatch = async (): Promise<KeyedEntry[]> => {
+      // An iterator that stayed open during the writes would keep replaced files on the disk.
+      const iterator = engine.iterator({
+        ...keysOf(range, partitioning, rules, after),
+        values: false,
+        background: true,
+      });
+      return Promise.resolve(iterator.takeMany(batchEntries)).finally(() => iterator.close());
+    };
+    for (let isClean = true; !signal.aborted && partitioningOf(topology().state) === partitioning; ) {
+      const entries = await scheduler.run('maintenance', readBatch);
+      const last = entries.at(-1);
+      if (last === undefined) return isClean;
+      const stale: Uint8Array[] = [];
+      for (const entry of entries.filter(({ meta }) => this.#mayBeStale(kind === 'strong', meta))) {
+        if (await scheduler.run('maintenance', () => this.#isStale(kind === 'strong', entry.key))) {
+          stale.push(rules.keyIn(entry.key));
+        }
+      }
+      isClean &&= stale.length === 0;
+      while (stale.length > 0 && !signal.aborted) {
+        await scheduler.run('maintenance', () => Promise.all(stale.splice(0, writesAtOnce).map(remove)));
+      }
+      after = rules.keyIn(last.key);
+    }
+    return false;
+  }
+
+  /** False if the meta proves that the value need not be read. */
+  #mayBeStale(isRegister: boolean, meta: Uint8Array): boolean {
+    const { certainMs } = this.#pass;
+    if (isRegister) {
+      // The meta of an early release lacks the deadline.
+      return (
+        acceptedKindIn(meta) === 'value' && (hasIntentIn(meta) || (decodeRegisterMeta(meta).deadline ?? 0) <= certainMs)
+      );
+    }
+    const set = decodeRecordMeta(meta);
+    // The meta has only the latest deadline, and none if any sibling lives for ever.
+    return set.kind === 'sibling-set' && (set.siblings > 1 || isExpired({ meta }, certainMs));
+  }
+
+  async #isStale(isRegister: boolean, storageKey: Uint8Array): Promise<boolean> {
+    const { certainMs, stampMs } = this.#pass;
+    const entry = await this.#parts.engine.getEntry(storageKey, undefined, { background: true });
+    if (entry?.value === undefined) return false;
+    const { meta, value } = entry;
+    if (!isRegister) return this.#hasExpired(decodeSiblings({ meta, value }));
+    if (acceptedKindIn(meta) !== 'value') return false;
+    const register = decodeRegisterValue(value);
+    return isExpired(register, certainMs) || (register.atomic?.intent?.attempt.ms ?? Infinity) <= stampMs;
+  }
+
+  #hasExpired(set: SiblingSet<SiblingValue>): boolean {
+    return withoutExpiredSiblings(set, this.#pass.certainMs) !== set;
+  }
+
+  /**
+   * Makes a deletion that replaces no sibling: every write removes the expired ones. The next comparison takes the set to the other owners.
+   * Without a new write, an emptied set could be purged here before they have it.
+   */
+  #removeSiblings(recordKey: RecordKey): Promise<unknown> {
+    const { losses, ownership, replica, stamps } = this.#parts;
+    return new Promise((ended) =>
+      stamps.issue(
+        (id) => {
+          if (!ownership.answersFor(recordKey) || losses.covers(recordKey)) return ended(undefined);
+          const write = { id, context: new Map(), value: undefined };
+          const change = (set: SiblingSet<SiblingValue>): SiblingSet<SiblingValue> =>
+            this.#hasExpired(set) ? withWrite(this.#parts, write, set, id.ms) : set;
+          replica.writeSibling({ ...recordKey, background: true }, { id, makesRoom: true }, change, ended, ended);
+        },
+        ended,
+        true,
+      ),
+    );
+  }
+}

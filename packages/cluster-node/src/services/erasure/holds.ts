@@ -1,0 +1,19 @@
+/** The reasons why a member has not finished a step of an erasure pass. */
+import type { ErasureHold } from '@kv/wire/internal';
+import { shorten } from '../../base/shorten.ts';
+
+/** A hold of this member. */
+export type Hold = Omit<ErasureHold, 'member'>;
+
+/** The wait is expected to end by itself. */
+export function waiting(reason: string, message: string): Hold {
+  return { isLasting: false, reason, message: shorten(message) };
+}
+
+/** The wait may last until an operator acts. */
+export function blocked(reason: string, message: string): Hold {
+  return { isLasting: true, reason, message: shorten(message) };
+}
+
+export const down: Hold = blocked('down', 'the node does not answer: start it, or remove it from the cluster');
+export const tooOld: Hold = blocked('too-old', 'the node runs a release before 0.11.0: upgrade it');

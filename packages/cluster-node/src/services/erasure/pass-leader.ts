@@ -1,0 +1,187 @@
+/**
+ * Takes all members through the steps of one erasure pass. It polls them, and begins the next step once all have finished the present one:
+ *
+ * 1. `announce`: every member learns the id of the pass. A later request gets a higher id, so this pass cannot pass for its answer.
+ * 2. `survey`: the members report their stamps and epochs. These cover every deletion that was acknowledged before step 1.
+ * 3. `hints`, `compare`: all owners get these deletions.
+ * 4. `expire`, `compare-again`: all owners get the writes that remove expired values.
+ * 5. `rewrite`: no live record has a deleted value any more, so each member rewrites its own files.
+ *
+ * The order of the steps proves this, and no clock does. A move before the last step ends the pass, and the leader begins another.
+ */
+import {
+  type CompletedErasure,
+  type ErasureHold,
+  type ErasurePass,
+  type ErasureProgress,
+  type ErasureReport,
+  erasureSteps,
+  maxErasureHolds,
+} from '@kv/wire/internal';
+import type { Uses } from '../../base/basics.ts';
+import type { StateOf } from '../../base/member-state.ts';
+import type { Handshake } from '../../cluster/calls/handshake.ts';
+import type { PeerRequests } from '../../cluster/calls/peer-requests.ts';
+import type { PlacedTopology } from '../../cluster/topology/topology.ts';
+import { down, tooOld } from './holds.ts';
+
+export interface PassLeaderParts extends Uses<'clock' | 'options' | 'self'> {
+  readonly handshake: Handshake;
+  readonly peers: PeerRequests;
+  readonly stateOf: StateOf;
+  readonly topology: () => PlacedTopology;
+}
+
+/** After `again` this pass cannot complete. After `stuck` it has waited for so long that the members must erase later deletions too. */
+export type PollOutcome = 'advanced' | 'waiting' | 'again' | 'stuck' | CompletedErasure;
+
+export const noProgress: ErasureProgress = { percent: 0, bytesWritten: 0, holds: [] };
+
+/** The first release that knows the messages of a pass. */
+const erasureRelease = 11;
+const answerWithinMs = 2000;
+/** A requested pass waits this long for a lasting obstacle, before the members rewrite their files nevertheless. */
+const requestPatienceMs = 10_000;
+/** Any pass waits this share of `eraseWithinMs` for a step: one day by default. */
+const patienceShare = 1 / 30;
+/** In a paced pass, the members rewrite their files in this many turns, so that most replicas of a key are undisturbed. */
+const turns = 3;
+
+export function runsOlderRelease({ handshake }: Pick<PassLeaderParts, 'handshake'>, member: string): boolean {
+  return handshake.hasGreeted(member) && !handshake.knowsRelease(member, erasureRelease);
+}
+
+/** True if the member can be asked. A member of an older release does not know the messages. */
+export function takesPart(parts: Pick<PassLeaderParts, 'handshake' | 'stateOf'>, member: string): boolean {
+  return parts.handshake.knowsRelease(member, erasureRelease) && parts.stateOf(member) !== 'down';
+}
+
+export function holdOfAbsent(parts: Pick<PassLeaderParts, 'handshake'>, member: string): ErasureHold {
+  return { member, ...(runsOlderRelease(parts, member) ? tooOld : down) };
+}
+
+export class PassLeader {
+  pass: ErasurePass;
+  /** When the present step began, in monotonic milliseconds. */
+  stepBegunAt: number;
+  readonly #parts: PassLeaderParts;
+  readonly #mayBePartial: () => boolean;
+  #progress = noProgress;
+  /** The most bytes that each member has reported. */
+  readonly #written = new Map<string, number>();
+  /** The members that did not answer when the pass became partial. */
+  #away: readonly string[] = [];
+  #blockedSince = Infinity;
+  #turn = 0;
+
+  /** @param mayBePartial false if the members have rewritten their files in a partial pass lately */
+  constructor(parts: PassLeaderParts, pass: ErasurePass, mayBePartial: () => boolean) {
+    this.#parts = parts;
+    this.#mayBePartial = mayBePartial;
+    this.pass = pass;
+    this.stepBegunAt = parts.clock.monotonicMs();
+  }
+
+  /**
+   * Polls all members once.
+   * @param completed the last completed pass that the leader knows
+   * @param heard is called with each report
+   */
+  async poll(completed: CompletedErasure | undefined, heard: (report: ErasureReport) => void): Promise<PollOutcome> {
+    const { clock, options, peers, topology } = this.#parts;
+    const { pass } = this;
+    const turnOf = this.#turns();
+    const replies = await peers.askAll(
+      this.#members().filter((member) => takesPart(this.#parts, member)),
+      (member) => {
+        const mayRewrite = turnOf(member) <= this.#turn;
+        return { type: 'erasure-poll', pass, mayRewrite, progress: this.#progress, completed } as const;
+      },
+      answerWithinMs,
+    );
+    const members = this.#members();
+    const reports = members.flatMap((member) => replies.get(member) ?? []);
+    const absent = members.filter((member) => !replies.has(member));
+    for (const report of reports) heard(report);
+    if (reports.some((report) => report.pass?.id !== pass.id || report.pass.leader !== pass.leader)) return 'again';
+    this.#sumUp(replies, absent, members.length);
+    const isDone = absent.length === 0 && reports.every(({ isStepDone }) => isStepDone);
+    if (pass.step !== 'rewrite') {
+      const isSurveyed = erasureSteps.indexOf(pass.step) > erasureSteps.indexOf('survey');
+      if (isSurveyed && reports.some(({ movedEpoch }) => movedEpoch > pass.epoch)) return 'again';
+      return isDone ? this.#advance(reports) : this.#waitOrSkip(absent);
+    }
+    const isSettled = ({ isStepDone, progress }: ErasureReport): boolean =>
+      isStepDone || progress.holds.some(({ isLasting }) => isLasting);
+    const busy = [...replies].filter(([, report]) => !isSettled(report)).map(([member]) => turnOf(member));
+    this.#turn = Math.max(this.#turn, Math.min(turns - 1, ...busy));
+    if (pass.isPartial) return busy.length === 0 || this.#away.some((id) => replies.has(id)) ? 'again' : 'waiting';
+    const isOld = clock.monotonicMs() - this.stepBegunAt > options.eraseWithinMs / 2;
+    if (!isDone) return isOld && busy.length === 0 ? 'stuck' : 'waiting';
+    const { id, upToMs, certainMs } = pass;
+    const removed = topology().state.healing?.removed.map((member) => member.id) ?? [];
+    return { id, upToMs, certainMs, bytesWritten: this.#progress.bytesWritten, removed };
+  }
+
+  #members(): string[] {
+    return this.#parts.topology().state.members.map(({ id }) => id);
+  }
+
+  /** The members of a rack share a turn, because they rarely share a key. A requested pass has only one turn. */
+  #turns(): (member: string) => number {
+    if (this.pass.requestId > 0) return () => 0;
+    const { members } = this.#parts.topology().state;
+    const hasRacks = new Set(members.map(({ rack }) => rack)).size > 1;
+    const groupOf = new Map(members.map(({ id, rack }) => [id, hasRacks ? rack : id]));
+    const groups = [...new Set(groupOf.values())];
+    return (member) => groups.indexOf(groupOf.get(member)) % turns;
+  }
+
+  #sumUp(replies: ReadonlyMap<string, ErasureReport>, absent: readonly string[], memberCount: number): void {
+    const holds = absent.map((member) => holdOfAbsent(this.#parts, member));
+    let percents = 0;
+    for (const [member, { progress }] of replies) {
+      holds.push(...progress.holds);
+      percents += progress.percent;
+      this.#written.set(member, Math.max(this.#written.get(member) ?? 0, progress.bytesWritten));
+    }
+    this.#progress = {
+      percent: Math.floor(percents / memberCount),
+      bytesWritten: [...this.#written.values()].reduce((sum, bytes) => sum + bytes, 0),
+      holds: holds.sort((a, b) => Number(b.isLasting) - Number(a.isLasting)).slice(0, maxErasureHolds),
+    };
+  }
+
+  #advance(reports: readonly ErasureReport[]): PollOutcome {
+    const { pass } = this;
+    const all = (field: 'wallMs' | 'certainMs' | 'stampMs' | 'epoch'): number[] => reports.map((each) => each[field]);
+    const step = erasureSteps[erasureSteps.indexOf(pass.step) + 1] ?? 'rewrite';
+    // The earliest clock is not ahead, unless all clocks are.
+    if (pass.step === 'announce') return this.#begin({ step, upToMs: Math.min(...all('wallMs'), ...all('certainMs')) });
+    if (pass.step !== 'survey') return this.#begin({ step });
+    const epoch = Math.max(...all('epoch'));
+    const certainMs = Math.min(...all('certainMs'));
+    const upToMs = Math.min(pass.upToMs, certainMs);
+    return this.#begin({ step, upToMs, certainMs, stampMs: Math.max(...all('stampMs')), epoch });
+  }
+
+  /** If the step is held back for long, the members that answer still rewrite their files. Nothing is rewritten during an upgrade. */
+  #waitOrSkip(absent: readonly string[]): PollOutcome {
+    const { clock, options } = this.#parts;
+    const now = clock.monotonicMs();
+    const isBlocked = this.#progress.holds.some(({ isLasting }) => isLasting);
+    this.#blockedSince = isBlocked ? Math.min(this.#blockedSince, now) : Infinity;
+    const isRequestBlocked = this.pass.requestId > 0 && now - this.#blockedSince >= requestPatienceMs;
+    const isLate = now - this.stepBegunAt >= Math.max(requestPatienceMs, patienceShare * options.eraseWithinMs);
+    const isUpgrading = absent.some((member) => runsOlderRelease(this.#parts, member));
+    if (!(isRequestBlocked || isLate) || isUpgrading || !this.#mayBePartial()) return 'waiting';
+    this.#away = absent;
+    return this.#begin({ step: 'rewrite', isPartial: true, certainMs: 0 });
+  }
+
+  #begin(change: Partial<ErasurePass>): PollOutcome {
+    this.pass = { ...this.pass, ...change };
+    this.stepBegunAt = this.#parts.clock.monotonicMs();
+    return 'advanced';
+  }
+}

@@ -1,0 +1,138 @@
+/** Keeps this member's erasure record, and decides from it which moment the member may claim, and when a pass is due. */
+import type { BatchOperation, StorageEngine } from '@kv/lsm-storage/core';
+import { systemKey } from '@kv/wire';
+import { type BegunRewrite, type CompletedErasure, type ErasureRecord, erasureRecord } from '@kv/wire/internal';
+import type { Uses } from '../../base/basics.ts';
+import type { MemberClocks } from '../../cluster/clocks/member-clocks.ts';
+import type { PlacedTopology } from '../../cluster/topology/topology.ts';
+import { birthOfActor } from '../../replica/dot-actor.ts';
+
+export interface StoredErasureParts extends Uses<'clock' | 'dotActor' | 'engine' | 'failures' | 'options'> {
+  readonly clocks: MemberClocks;
+  readonly topology: () => PlacedTopology;
+}
+
+const recordKey = systemKey('erasure');
+/** A pass begins when this share of `eraseWithinMs` is left. */
+const shareForPass = 1 / 3;
+/** A smaller step of the wall clock does not change the moment. */
+const minStepMs = 1000;
+
+export class StoredErasure {
+  readonly #parts: StoredErasureParts;
+  #record: ErasureRecord | undefined;
+  /** The wall clock minus the monotonic clock, at the last time when the moment was known to be right. */
+  #offsetMs: number;
+  /** When the storage was created, in milliseconds since 1970. */
+  readonly #birthMs: number;
+
+  constructor(parts: StoredErasureParts) {
+    const { dotActor, engine } = parts;
+    const bytes = engine.getSync(recordKey);
+    this.#parts = parts;
+    this.#record = bytes && erasureRecord.decode(bytes);
+    this.#offsetMs = this.clockOffsetMs;
+    this.#birthMs = birthOfActor(dotActor);
+    this.#forgetFutureMoment();
+  }
+
+  get completed(): CompletedErasure | undefined {
+    return this.#record?.completed;
+  }
+
+  get completedId(): number {
+    return this.completed?.id ?? 0;
+  }
+
+  get rewrite(): BegunRewrite | undefined {
+    return this.#record?.rewrite;
+  }
+
+  get clockOffsetMs(): number {
+    return this.#parts.clock.wallMs() - this.#parts.clock.monotonicMs();
+  }
+
+  /** Values that were deleted before this time, in milliseconds since 1970, are in no file. Undefined if no such time is known. */
+  get erasedUpToMs(): number | undefined {
+    this.followClock();
+    const upToMs = this.completed?.upToMs ?? 0;
+    return upToMs === 0 || this.#hasRemovedReturned() ? undefined : upToMs;
+  }
+
+  get isDue(): boolean {
+    const { eraseWithinMs } = this.#parts.options;
+    if (!Number.isFinite(eraseWithinMs)) return false;
+    return this.#hasRemovedReturned() || this.#ageMs() >= (1 - shareForPass) * eraseWithinMs;
+  }
+
+  /** A store from a release without erasure is older than the limit at its first start. Its first pass gets the usual time. */
+  get isOverdue(): boolean {
+    const { clocks, options } = this.#parts;
+    if (this.#ageMs() <= options.eraseWithinMs) return false;
+    const dueForMs = clocks.certain.nowMs() - (this.#record?.firstDueMs ?? Infinity);
+    return this.completed !== undefined || dueForMs > shareForPass * options.eraseWithinMs;
+  }
+
+  noteDue(): void {
+    if (this.#record?.firstDueMs === undefined) this.#store({ firstDueMs: Math.trunc(this.#parts.clocks.certainMs()) });
+  }
+
+  noteRewrite(rewrite: BegunRewrite): void {
+    this.#store({ rewrite });
+  }
+
+  /** @param offsetMs the {@link clockOffsetMs} from when the pass read this member's clock */
+  noteCompleted(completed: CompletedErasure, offsetMs: number): void {
+    const { rewrite } = this;
+    this.#offsetMs = offsetMs;
+    this.#store({ completed, rewrite: rewrite !== undefined && rewrite.pass.id > completed.id ? rewrite : undefined });
+    this.followClock();
+    this.#forgetFutureMoment();
+  }
+
+  /** A clock that is set back may have been ahead during the pass. Later deletions would then seem to be before the moment. */
+  followClock(): void {
+    const stepMs = this.#offsetMs - this.clockOffsetMs;
+    if (stepMs < minStepMs) return;
+    this.#offsetMs -= stepMs;
+    this.#lowerBy(Math.ceil(stepMs));
+  }
+
+  ownRecords(): BatchOperation[] {
+    if (this.#record === undefined) return [];
+    return [{ type: 'put', key: recordKey, value: erasureRecord.encode(this.#record), makesRoom: true }];
+  }
+
+  /** The clock was set back while this member was stopped, and nobody knows how far. */
+  #forgetFutureMoment(): void {
+    if ((this.completed?.upToMs ?? 0) > this.#parts.clock.wallMs() + minStepMs) this.#lowerBy(Infinity);
+  }
+
+  #lowerBy(ms: number): void {
+    const { completed } = this;
+    if (completed !== undefined)
+      this.#store({ completed: { ...completed, upToMs: Math.max(0, completed.upToMs - ms) } });
+  }
+
+  /** The time since the last completed pass began, or since the storage was created. It is negative while no time is certain. */
+  #ageMs(): number {
+    return this.#parts.clocks.certain.nowMs() - (this.completed?.certainMs ?? this.#birthMs);
+  }
+
+  /** True if a server that missed the last pass has joined again. It has brought its old files back into the cluster. */
+  #hasRemovedReturned(): boolean {
+    const stillAway = this.#parts.topology().state.healing?.removed ?? [];
+    return this.completed?.removed.some((member) => !stillAway.some(({ id }) => id === member)) === true;
+  }
+
+  #store(change: ErasureRecord): void {
+    const { engine, failures } = this.#parts;
+    this.#record = { ...this.#record, ...change };
+    failures.trackWrite(engine.batch(this.ownRecords()));
+  }
+}
+
+/** For a restored folder: the folders of the other members may be from before the pass that this one remembers. */
+export async function forgetErasure(engine: StorageEngine): Promise<void> {
+  if (engine.getSync(recordKey) !== undefined) await engine.batch([{ type: 'delete', key: recordKey }]);
+}

@@ -1,0 +1,26 @@
+import { expect, it } from 'vitest';
+import { type ErasureRecord, erasureRecord } from './erasure-record.ts';
+
+it('an erasure record has frozen bytes', () => {
+  const member = '11111111-1111-1111-1111-111111111111';
+  const times = { upToMs: 8, certainMs: 9, stampMs: 10, epoch: 11 };
+  const record: ErasureRecord = {
+    firstDueMs: 1,
+    completed: { id: 2, upToMs: 3, certainMs: 4, bytesWritten: 5, removed: [member] },
+    rewrite: {
+      pass: { id: 6, leader: member, requestId: 7, step: 'rewrite', isPartial: false, ...times },
+      cut: { sequence: 12, segment: 13 },
+    },
+  };
+  const id = '11'.repeat(16);
+  const hex = [
+    '01 01 000000000001',
+    `01 000000000002 000000000003 000000000004 0000000000000005 00000001 ${id}`,
+    `01 000000000006 ${id} 000000000007 07 00 000000000008 000000000009 00000000000a 000000000000000b`,
+    '000000000000000c 000000000000000d',
+  ]
+    .join('')
+    .replaceAll(' ', '');
+  expect(Buffer.from(erasureRecord.encode(record)).toString('hex')).toBe(hex);
+  expect(erasureRecord.decode(Buffer.from(hex, 'hex'))).toEqual(record);
+});
