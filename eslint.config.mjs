@@ -107,6 +107,7 @@ const layersOf = {
     'recovery',
     'maintenance',
     'restore',
+    'erasure',
     'centres',
     'links',
     'latency',

@@ -211,6 +211,10 @@ describe('runSeed', () => {
     },
   );
 
+  it.each([1, ...inSoak(2, 3, 4)])('leaves no erased value on a disk, seed %i', { tags: 'thorough' }, async (seed) => {
+    expect((await runClean('erasure', seed)).violations).toEqual([]);
+  });
+
   it.each([1, ...inSoak(2, 3, 4)])('loses no page of a restore, seed %i', { tags: 'thorough' }, async (seed) => {
     expect((await runClean('restore', seed)).violations).toEqual([]);
   });

@@ -6,6 +6,7 @@ import type { Violation } from './history/history.ts';
 import { type LatencyFigures, LatencyRun } from './latency/latency-run.ts';
 import type { LinkSetup } from './links/draw.ts';
 import { LinkRun } from './links/link-run.ts';
+import { ErasureRun } from './erasure/erasure-run.ts';
 import { MaintenanceRun } from './maintenance/maintenance-run.ts';
 import { type LoadFigures, OverloadRun } from './overload/overload-run.ts';
 import { type RecoveryFigures, RecoveryRun } from './recovery/recovery-run.ts';
@@ -105,6 +106,7 @@ function runOf(
   | RecoveryRun
   | MaintenanceRun
   | RestoreRun
+  | ErasureRun
   | LatencyRun
   | OutageRun
   | LinkRun
@@ -115,6 +117,7 @@ function runOf(
   if (settings.scenario === 'latency') return new LatencyRun(settings);
   if (settings.scenario === 'maintenance') return new MaintenanceRun(settings);
   if (settings.scenario === 'restore') return new RestoreRun(settings);
+  if (settings.scenario === 'erasure') return new ErasureRun(settings);
   if (settings.scenario === 'scaling') return new ScalingRun(settings);
   if (settings.scenario === 'years') return new YearsRun(settings);
   if (settings.scenario === 'recovery') return new RecoveryRun(settings);

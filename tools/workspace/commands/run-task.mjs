@@ -197,6 +197,7 @@ const simulations = [
   'scaling',
   'links',
   'years --changes 3000 --count 1',
+  'erasure',
 ];
 
 /** Each entry is the folder of a program, followed by its options. */

@@ -1,5 +1,12 @@
 /** The nodes of one simulated cluster. */
-import type { ClusterNodeError, ClusterNodeOptions, MemberConfig, Topology, TopologyConfig } from '@kv/cluster-node';
+import {
+  defaultOptions,
+  type ClusterNodeError,
+  type ClusterNodeOptions,
+  type MemberConfig,
+  type Topology,
+  type TopologyConfig,
+} from '@kv/cluster-node';
 import { ZstdCodec } from '@kv/lsm-storage';
 import { noCodec } from '@kv/lsm-storage/core';
 import type { ClusterOptions } from '../options/cluster-options.ts';
@@ -274,10 +281,10 @@ function nodeOptions(options: ClusterOptions): SimulatedNode['config']['options'
     scaling,
   } = options;
   const { separateBytes, garbageRatio, cacheBytes, expiredKeptMs, purge, requestBytes, peerQueueBytes } = options;
-  const { readsInFlight = 32, splitBelowCopies = 0 } = options;
+  const { readsInFlight = 32, splitBelowCopies = 0, eraseWithinMs = defaultOptions.eraseWithinMs } = options;
   const bounds = { requestBytes, requestBytesPerClient: requestBytes, peerQueueBytes };
   const storage = { memtableBytes, blockBytes, scaling, separateBytes, garbageRatio, cacheBytes, readsInFlight };
   const purging = { purgeAfterMs: purge.afterMs, purgeIntervalMs: purge.intervalMs, hintMaxAgeMs };
-  const waits = { requestTimeoutMs, hedgeAfterMs, hintAfterMs, repairIntervalMs, ...purging };
+  const waits = { requestTimeoutMs, hedgeAfterMs, hintAfterMs, repairIntervalMs, eraseWithinMs, ...purging };
   return { ...waits, ...bounds, repairTreeLevels: 1, expiredKeptMs, repairDamageAfterMs, splitBelowCopies, storage };
 }

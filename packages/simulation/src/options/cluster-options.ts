@@ -61,6 +61,8 @@ export interface ClusterOptions {
    * at once.
    */
   readonly peerQueueBytes: number;
+  /** Default: that of a real node, which is longer than a run. */
+  readonly eraseWithinMs?: number;
   readonly purge: PurgeOptions;
   /** Default: the limits of production, which a run does not reach. */
   readonly contexts?: ContextLimits;

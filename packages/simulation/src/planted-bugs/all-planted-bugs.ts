@@ -3,6 +3,7 @@ import * as atomic from './atomic-bugs.ts';
 import * as caughtUp from './caught-up-bugs.ts';
 import * as centres from './centre-bugs.ts';
 import * as contexts from './context-bugs.ts';
+import * as erasure from './erasure-bugs.ts';
 import * as eventual from './eventual-bugs.ts';
 import * as growth from './growth-bugs.ts';
 import * as healing from './healing-bugs.ts';
@@ -55,6 +56,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   ...showing('latency', hedging),
   ...showing('links', links),
   ...showing('years', growth),
+  ...showing('erasure', erasure),
 ].sort((a, b) => (a.name < b.name ? -1 : 1));
 
 /** @param bugs a module that exports nothing else */
@@ -83,6 +85,7 @@ export function bugsWithin(scenario: ScenarioName): readonly PlantedBug[] {
     'scaling',
     'links',
     'years',
+    'erasure',
   ].includes(scenario);
   if (hasOwnBugs) return plantedBugs.filter(({ within }) => within === scenario);
   return plantedBugs.filter(({ within }) => within === undefined || [scenario, ...keyspaces].includes(within));

@@ -6,6 +6,7 @@ import { drawOutages, hasSiteOutages, outageOptions, type OutageSetup } from '..
 import type { KeyspaceOptions } from '../options/keyspace-options.ts';
 import { needsLeaps, purgesTombstones } from '../options/purge-options.ts';
 import { drawLoad, type Load, optionsOf } from '../overload/draw.ts';
+import { drawErasure, type ErasureSetup } from '../erasure/draw.ts';
 import { drawLatency, type LatencySetup, latencyOptions } from '../latency/draw.ts';
 import { drawLinks, type LinkFault, linkOptions, type LinkSetup } from '../links/draw.ts';
 import { drawMaintenance } from '../maintenance/draw.ts';
@@ -28,6 +29,7 @@ type Drawn = Pick<Simulation, 'options' | 'plan'> &
         recovery: RecoveryLoad;
         latency: LatencySetup;
         links: LinkSetup;
+        erasure: ErasureSetup;
       }
   >;
 type Condition = (drawn: Drawn) => boolean;
@@ -184,6 +186,9 @@ const deathWith = (kind: Incident['kind'], matches: (other: Incident, deathAt: n
 
 /** By the name of the bug. A bug that is not listed shows in most kinds of seeds. */
 export const conditionsOfBugs: Readonly<Record<string, readonly Condition[]>> = {
+  'erasure-ignores-hints': [
+    ({ erasure, options }) => erasure?.incidents[0] === 'late-hints' && options.cluster.hintMaxAgeMs > 1000,
+  ],
   'any-frame-proves-link': [beginsWith('forget-one')],
   'slow-link-is-dead': [beginsWith('slow')],
   'keeps-links-to-itself': [beginsWith('pairs')],
@@ -365,6 +370,7 @@ export function* promisingSeeds(
     if (scenario === 'maintenance') return { options: drawMaintenance(seed).options, plan: [] };
     if (scenario === 'restore') return { options: drawRestore(seed).options, plan: [] };
     if (scenario === 'years') return { options: yearsOptions(seed), plan: [] };
+    if (scenario === 'erasure') return { erasure: drawErasure(seed), options: drawErasure(seed).options, plan: [] };
     if (scenario === 'links') {
       const links = drawLinks(seed);
       return { links, options: linkOptions(seed, links), plan: [] };

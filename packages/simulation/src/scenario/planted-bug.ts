@@ -29,7 +29,8 @@ export interface PlantedBug extends Replacements {
     | 'restore'
     | 'latency'
     | 'links'
-    | 'years';
+    | 'years'
+    | 'erasure';
   /** Makes the SDK clients of `overload` and `latency`. */
   readonly connect?: typeof connectWith;
   /** Makes the SDK clients of the scenarios with `hasSdk`. */

@@ -62,6 +62,7 @@ export interface Scenario {
  * - `scaling`: the autoscaler sizes a cluster in three zones, while moves stall and its leader crashes. See `scaling/`.
  * - `links`: the nodes have the connections of real nodes, which are forgotten, cut or too narrow. See `links/`.
  * - `years`: servers, keyspaces and tokens come and go by the hundred, and nothing may grow. See `years/`.
+ * - `erasure`: values die during crashes, moves and wrong clocks, and the disks are searched for them. See `erasure/`.
  */
 export const scenarioNames = [
   'eventual',
@@ -84,6 +85,7 @@ export const scenarioNames = [
   'scaling',
   'links',
   'years',
+  'erasure',
 ] as const;
 export type ScenarioName = (typeof scenarioNames)[number];
 
@@ -125,6 +127,7 @@ export const scenarios: Readonly<Record<ScenarioName, Scenario>> = {
   scaling: { keyspaces: ['eventual', 'strong'], faults: true },
   links: { keyspaces: ['eventual', 'strong', 'siblings'], faults: true },
   years: { keyspaces: ['eventual', 'strong', 'siblings'], faults: true },
+  erasure: { keyspaces: ['eventual', 'strong', 'siblings'], faults: true },
   overload: { keyspaces: ['eventual', 'strong'], faults: true },
   atomic: { keyspaces: ['strong'], faults: true, moving: 0.2, splitting: 0.3, hasFocus: true, bank: 1, oneCopy: 0.3 },
   collections: { keyspaces: ['strong'], faults: true, oneCopy: 0.3 },
