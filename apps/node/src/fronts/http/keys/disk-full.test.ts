@@ -49,6 +49,7 @@ function askFor(method: string, write: DataMember['delete']): Promise<Response> 
     status: nothing as never,
     repairs: {} as ClusterNode['repairs'],
     scrubs: {} as ClusterNode['scrubs'],
+    erasure: {} as ClusterNode['erasure'],
     room: {} as ClusterNode['room'],
     healing: {} as ClusterNode['healing'],
     autoscaler: {} as ClusterNode['autoscaler'],
