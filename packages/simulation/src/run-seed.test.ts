@@ -30,6 +30,7 @@ const bugsOfCi = [
   'context-not-kept',
   'counts-ack-twice',
   'counts-first-replica',
+  'erasure-compares-nothing',
   'forgets-given-watermark',
   'forgets-local-writes',
   'forgets-operations',
