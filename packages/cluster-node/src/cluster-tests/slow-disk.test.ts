@@ -82,6 +82,56 @@ describe('a member whose disk is slow', () => {
     expect((await Promise.all(cold)).map(textIn)).toEqual(keys.map(() => 'old'));
   });
 
+  it.each([
+    ['default', 'one'],
+    ['default', 'quorum'],
+    ['default', 'all'],
+    ['strong', undefined],
+  ] as const)(
+    'reads the disks at most 20 times for 1,000 gets of a key in %s at the level %s',
+    {
+      tags: 'thorough',
+    },
+    async (keyspace, level) => {
+      const cluster = await TestCluster.start({
+        ...{ turn, partitions: 8, keyspaces: [{ name: 'strong', replicas: 3, mode: 'strong' }] },
+        options: { storage: { memtableBytes: 4096 } },
+      });
+      const disks = cluster.members.map(slowDisk);
+      onTestFinished(async () => {
+        for (const disk of disks) disk.release();
+        await cluster.close();
+      });
+      await cluster.elapse(1000);
+      const [first] = cluster.members as [TestMember];
+      for (const key of ['star', 'filler']) {
+        if (keyspace === 'strong') await cluster.change(first, key, 'old'.padEnd(10_000));
+        else await cluster.put(first, key, 'old'.padEnd(10_000), { level: 'all' });
+      }
+      await cluster.elapse(3000);
+      for (const disk of disks) disk.hold();
+      const results: GetResult[] = [];
+      let reads = 0;
+      // The gets arrive at all members within 20 ms, and each read of a disk takes up to 10 ms.
+      for (let ms = 0; results.length < 1000; ms += 1) {
+        for (let get = 0; ms < 20 && get < 50; get += 1)
+          cluster.members[get % 3]!.node!.get({ keyspace, key: bytes('star'), level }, (result) =>
+            results.push(result),
+          );
+        cluster.time.advance(1);
+        await cluster.settle();
+        if (ms % 10 < 9) continue;
+        for (const go of disks.flatMap(({ waiting }) => waiting.splice(0))) {
+          reads += 1;
+          go();
+        }
+      }
+      expect(new Set(results.map(textIn))).toEqual(new Set(['old']));
+      expect(reads).toBeGreaterThan(0);
+      expect(reads).toBeLessThanOrEqual(20);
+    },
+  );
+
   it('asks another owner while its own disk does not answer, and gives that disk few further reads', {
     tags: 'thorough',
   }, async () => {
