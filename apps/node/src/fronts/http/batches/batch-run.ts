@@ -32,8 +32,8 @@ export interface BatchOptions {
 /** Bounds the memory in use. More would not be faster on one node. */
 const atOnce = 16;
 
-interface Success {
-  readonly status: 200 | 204 | 300;
+interface Answer {
+  readonly status: number;
   /** The headers that a request for this key alone would get. */
   readonly headers: Readonly<Record<string, string>>;
   readonly value?: Uint8Array;
@@ -67,19 +67,15 @@ export class BatchRun {
   }
 
   async #outcomeOf(operation: BatchOperation): Promise<Buffer> {
-    const { type, key, encoding } = operation;
-    const named = { type, key, ...(encoding !== undefined && { encoding }) };
     try {
-      const { status, headers, value } = await this.#run(operation);
-      const contentType = headers['content-type'];
-      const ofValue = value && { contentType, length: value.length };
-      return encodeOutcome({ ...named, status, ...described(headers), ...ofValue }, headers, {
-        value: value && this.#encodeValue(String(contentType), value),
-      });
+      const answer = await this.#run(operation);
+      const { headers, value } = answer;
+      const text = value && `,"value":${this.#encodeValue(String(headers['content-type']), value)}`;
+      return encodeOutcome(operation, answer, text);
     } catch (error) {
       const problem = this.#dependencies.problemOf(error);
       const { status, headers } = problem;
-      return encodeOutcome({ ...named, status, ...described(headers) }, headers, { problem: problem.toBody().trim() });
+      return encodeOutcome(operation, { status, headers }, `,"problem":${problem.toBody().trim()}`);
     }
   }
 
@@ -94,15 +90,27 @@ export class BatchRun {
     return text;
   }
 
-  async #run(operation: BatchOperation): Promise<Success> {
+  async #run(operation: BatchOperation): Promise<Answer> {
     const { keyspace, traceparent, tenant, arrivedAt } = this.#options;
     const key = readKeyForm(operation.key, operation.encoding);
     const { level, sloppy } = operation;
-    const placed = { keyspace, key, level, sloppy, timeoutMs: this.#remainingMs(), traceparent, tenant, arrivedAt };
-    if (operation.type === 'get') return this.#get({ ...placed, r: operation.r });
+    const timeoutMs = this.#remainingMs();
+    if (operation.type === 'get')
+      return this.#get({ keyspace, key, level, sloppy, timeoutMs, traceparent, tenant, arrivedAt, r: operation.r });
     const { entrance, caller, nameOf } = this.#dependencies;
     const context = operation.context === undefined ? undefined : readContext(operation.context);
-    const request = { ...placed, w: operation.w, context };
+    const request = {
+      keyspace,
+      key,
+      level,
+      sloppy,
+      timeoutMs,
+      traceparent,
+      tenant,
+      arrivedAt,
+      w: operation.w,
+      context,
+    };
     const write = { request, mode: entrance.modeOf(request), to: contentIn(operation) };
     return { status: 204, headers: await writeKey(entrance, caller, write, nameOf) };
   }
@@ -115,7 +123,7 @@ export class BatchRun {
     throw new Problem('DEADLINE_PASSED', detail, withOutcome('rejected'));
   }
 
-  async #get(request: GetRequest): Promise<Success> {
+  async #get(request: GetRequest): Promise<Answer> {
     const { entrance, caller, nameOf } = this.#dependencies;
     if (this.#readBytes >= this.#options.answerBytes) {
       const detail = `the values read before have ${this.#readBytes} bytes together: ask for this one again`;
@@ -136,25 +144,29 @@ function contentIn(operation: Exclude<BatchOperation, { type: 'get' }>): KeyWrit
   return { type: 'put', value, contentType: operation.contentType ?? contentType, ttlMs };
 }
 
-/** Converts the headers of a single answer to members of the outcome, except for the receipt. */
-function described(headers: Success['headers']): object {
-  return {
+/**
+ * Converts a single answer to an outcome. Each field is named, because object spreads are slow in Node 20.
+ * @param members further members, as JSON text that begins with a comma
+ */
+function encodeOutcome(
+  { type, key, encoding }: BatchOperation,
+  { status, headers, value }: Answer,
+  members = '',
+): Buffer {
+  const { 'kv-siblings': siblings, 'kv-receipt': receipt } = headers;
+  const outcome = JSON.stringify({
+    type,
+    key,
+    encoding,
+    status,
     outcome: headers['kv-outcome'],
     version: headers['kv-version'] ?? headers['etag']?.slice(1, -1),
     winner: headers['kv-winner'],
-    ...(headers['kv-siblings'] !== undefined && { siblings: Number(headers['kv-siblings']) }),
+    siblings: siblings === undefined ? undefined : Number(siblings),
     context: headers['kv-context'],
     deadline: headers['kv-deadline'],
-  };
-}
-
-/** @param texts members that are JSON text already, and are embedded unchanged */
-function encodeOutcome(
-  outcome: object,
-  headers: Success['headers'],
-  texts: Record<string, string | undefined>,
-): Buffer {
-  const members = Object.entries({ ...texts, receipt: headers['kv-receipt'] });
-  const given = members.flatMap(([name, text]) => (text === undefined ? [] : [`,"${name}":${text}`]));
-  return Buffer.from(`${JSON.stringify(outcome).slice(0, -1)}${given.join('')}}`);
+    contentType: value && headers['content-type'],
+    length: value?.length,
+  });
+  return Buffer.from(`${outcome.slice(0, -1)}${members}${receipt === undefined ? '' : `,"receipt":${receipt}`}}`);
 }
