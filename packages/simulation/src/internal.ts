@@ -8,3 +8,4 @@ export { configOf } from './options/keyspace-options.ts';
 export { optionsOf } from './overload/draw.ts';
 export { limits } from './scenario/limits.ts';
 export { awaitWithin, runUntil } from './scenario/waits.ts';
+export { SaturatedCluster } from './size/saturated-cluster.ts';

@@ -14,6 +14,7 @@ import { overloadSuite } from './overload/overload-suite.ts';
 import { alignColumns } from './report/formatting.ts';
 import { scaleSuite } from './scale/scale-suite.ts';
 import { scrubSuite } from './scrub/scrub-suite.ts';
+import { skewSuite } from './skew/skew-suite.ts';
 import { spaceSuite } from './space/space-suite.ts';
 import { storageSuite } from './storage/storage-suite.ts';
 import { type AnySuite, runSuite, usageOf } from './suite.ts';
@@ -27,6 +28,7 @@ const suites: readonly AnySuite[] = [
   keysSuite,
   sustainedSuite,
   scaleSuite,
+  skewSuite,
   autoscaleSuite,
   elasticSuite,
   ...eventSuites,

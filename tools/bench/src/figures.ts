@@ -10,6 +10,7 @@ import { type ElasticReport, makeElasticTables } from './elastic/elastic-report.
 import { type LatencyReport, makeLatencyTable, plotLatency } from './latency/latency-report.ts';
 import { makeOverloadTable, type OverloadReport, plotOverload } from './overload/overload-report.ts';
 import { makeScaleTable, plotScale, type ScaleReport } from './scale/scale-report.ts';
+import { makeSkewTable, type SkewReport } from './skew/skew-suite.ts';
 import { makeStorageTable } from './storage/report/figures-table.ts';
 import { plotRatios } from './storage/report/plot-ratios.ts';
 import type { StorageReport } from './storage/report/storage-report.ts';
@@ -34,6 +35,7 @@ const report = JSON.parse(readFileSync(file, 'utf8')) as
   | LatencyReport
   | OverloadReport
   | ScaleReport
+  | SkewReport
   | StorageReport;
 if (report.quick) throw new Error('the figures of a quick run say nothing about speed');
 if (report.suite === 'autoscale') {
@@ -61,9 +63,13 @@ if (report.suite === 'autoscale') {
   const plot = '![Throughput by the number of nodes, beside linear scaling](scale.svg)';
   writeTable('tools/bench/README.md', `${plot}\n\n${makeScaleTable(report)}`, 'scale');
   writeFileSync(join(root, 'tools/bench/scale.svg'), plotScale(report.rows));
+} else if (report.suite === 'skew') {
+  writeTable('tools/bench/README.md', makeSkewTable(report), 'skew');
 } else if (report.suite === 'storage') {
   writeTable('packages/lsm-storage/docs/speed.md', makeStorageTable(report));
   writeFileSync(join(root, 'packages/lsm-storage/docs/benchmark.svg'), plotRatios(report.ratios));
 } else {
-  throw new Error(`${file} is no report of the bench autoscale, cluster, elastic, latency, overload, scale or storage`);
+  throw new Error(
+    `${file} is no report of the bench autoscale, cluster, elastic, latency, overload, scale, skew or storage`,
+  );
 }

@@ -15,7 +15,7 @@ describe('the command line', () => {
       rounds: 3,
       namedEngines: [],
     });
-    expect(args?.engines).toEqual(engineNames);
+    expect(args?.engines).toEqual(engineNames.filter((name) => name !== 'baseline'));
     expect(args?.workloads.map(({ name }) => name)).toEqual([
       'put',
       'put-1',
@@ -74,6 +74,7 @@ describe('the command line', () => {
   });
 
   it.each([
+    [['--engine', 'baseline'], '--engine baseline needs --baseline'],
     [['--engine', 'dynamo'], `--engine takes ${engineNames.join(', ')}, got "dynamo"`],
     [['--workload', 'puts'], 'got "puts"'],
     [['--seconds', '0'], '--seconds takes a number from 1 to 600, got "0"'],

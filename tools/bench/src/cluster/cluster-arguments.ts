@@ -17,6 +17,7 @@ import { type EngineName, engineNames } from './engines.ts';
 import type { CampaignRequest } from './run/campaign.ts';
 import { coldBudgets } from './run/cold-data.ts';
 import { planTables } from './run/plan.ts';
+import { builtCheckout } from './servers/checkout.ts';
 import { usualMemoryBudgetMib } from './servers/servers.ts';
 import { workloads } from './workloads/all-workloads.ts';
 
@@ -51,17 +52,25 @@ const options = {
     memoryBudget,
     usualMemoryBudgetMib,
   ),
+  baseline: optional(
+    '--baseline DIR',
+    'another built checkout, whose nodes and client run the puts, gets and ycsb too',
+    builtCheckout,
+  ),
   profiles: optional('--profile DIR', 'write CPU profiles of our nodes and of the clients there', path),
 };
 
 export const clusterCommandLine: CommandLine<ClusterArguments> = commandLine(options, (values) => {
   const { quick, seconds = quick ? undefined : 5, engines: namedEngines = [], workloads: namedWorkloads = [] } = values;
   const usual = workloads.filter(({ tls, cold, wide }) => !quick || !(tls ?? cold ?? wide));
+  const available = engineNames.filter((name) => name !== 'baseline' || values.baseline !== undefined);
+  if (namedEngines.some((name) => !available.includes(name)))
+    throw new UsageError('--engine baseline needs --baseline');
   const args = {
     ...values,
     namedEngines,
     namedWorkloads,
-    engines: engineNames.filter((name) => namedEngines.length === 0 || namedEngines.includes(name)),
+    engines: available.filter((name) => namedEngines.length === 0 || namedEngines.includes(name)),
     workloads: namedWorkloads.length === 0 ? usual : workloads.filter(({ name }) => namedWorkloads.includes(name)),
     effort: {
       seconds: seconds ?? 0.6,

@@ -6,12 +6,16 @@ import { findInstalled, findSkipped } from './installed.ts';
 import { type ClusterReport, makeReport } from './report/cluster-report.ts';
 import { describeTable, printConclusion } from './report/print-report.ts';
 import { type CampaignListener, runCampaign } from './run/campaign.ts';
+import { versionOf } from './servers/checkout.ts';
 
 export const clusterSuite: Suite<ClusterArguments, ClusterReport> = {
   name: 'cluster',
   summary: 'the speed of three nodes, beside etcd, Redis and MongoDB',
   commandLine: clusterCommandLine,
-  versions: ({ engines }) => findInstalled(engines, []).versions,
+  versions: ({ engines, baseline }) => ({
+    ...findInstalled(engines, []).versions,
+    ...(engines.includes('baseline') && baseline !== undefined && { baseline: versionOf(baseline) }),
+  }),
   measure,
   print: printConclusion,
   isWhole: ({ failures, missing, skipped }) =>

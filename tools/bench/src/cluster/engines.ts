@@ -1,6 +1,9 @@
-/** The systems that are compared. `plain` is ours too, beside which ours with TLS and tokens is measured. */
+/**
+ * The systems that are compared. `baseline` is another checkout of ours. `plain` is ours too, beside which ours with TLS and
+ * tokens is measured.
+ */
 
-export const engineNames = ['ours', 'plain', 'etcd', 'redis', 'mongodb', 'ceiling', 'hono'] as const;
+export const engineNames = ['ours', 'baseline', 'plain', 'etcd', 'redis', 'mongodb', 'ceiling', 'hono'] as const;
 
 export type EngineName = (typeof engineNames)[number];
 

@@ -7,16 +7,17 @@ import { MongodbClient } from './mongodb.ts';
 import { OurClient } from './ours.ts';
 import { RedisClient } from './redis.ts';
 
-type Target = Pick<System, 'engine' | 'addresses' | 'access'>;
+type Target = Pick<System, 'engine' | 'checkout' | 'addresses' | 'access'>;
 
 /** A client as a program would make it. */
 export async function openClient(target: Target): Promise<Client> {
-  const { engine, addresses, access } = target;
+  const { engine, checkout, addresses, access } = target;
   if (engine === 'ceiling') return new CeilingClient(addresses);
   if (engine === 'redis') return new RedisClient(addresses);
   if (engine === 'mongodb') return new MongodbClient(addresses);
   if (engine === 'hono') return new HttpClient(addresses);
-  if (engine === 'ours' || engine === 'plain') return OurClient.open(addresses, access);
+  if (engine === 'ours' || engine === 'baseline' || engine === 'plain')
+    return OurClient.open(addresses, access, checkout);
   return openOrderedClient(target);
 }
 

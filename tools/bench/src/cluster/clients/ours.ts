@@ -1,5 +1,7 @@
 /** The store under test, through `@kv/client-sdk`. */
+import type * as Sdk from '@kv/client-sdk';
 import { connect, type Keyspace, type KvClient, KvError } from '@kv/client-sdk';
+import { importFrom } from '../servers/checkout.ts';
 import type { Access } from '../servers/servers.ts';
 import type { Caller, Entry, OrderedClient, ReadLevel, Version } from './client.ts';
 
@@ -21,9 +23,11 @@ export class OurClient implements OrderedClient {
     this.#counters = client.keyspace('strong');
   }
 
-  static async open(nodes: readonly string[], access?: Access): Promise<OurClient> {
+  /** @param checkout the checkout whose SDK is used. Default: this one */
+  static async open(nodes: readonly string[], access?: Access, checkout?: string): Promise<OurClient> {
     const secured = access && { tls: { ca: access.ca }, token: access.token };
-    return new OurClient(await connect({ nodes, ...secured }));
+    const sdk = await importFrom<typeof Sdk>('@kv/client-sdk', checkout);
+    return new OurClient(await sdk.connect({ nodes, ...secured }));
   }
 
   static async openOrdered(nodes: readonly string[]): Promise<OurClient> {

@@ -6,6 +6,7 @@
 import type { Failure as FailureOf, Sample as SampleOf } from '../../report/samples.ts';
 import { runChild } from '../../run/run-child.ts';
 import type { EngineName } from '../engines.ts';
+import { nodeProgram } from '../servers/checkout.ts';
 import { withServers } from '../servers/with-servers.ts';
 import { coldDataFor } from './cold-data.ts';
 import type { Effort, Job, JobMessage, Measurement, System } from './job.ts';
@@ -21,6 +22,8 @@ export interface CampaignRequest extends PlanRequest {
   /** Where the data goes, in a folder of its own. */
   readonly data: string;
   readonly profiles?: string | undefined;
+  /** The built checkout of the engine `baseline`. */
+  readonly baseline?: string | undefined;
 }
 
 export interface Campaign {
@@ -92,10 +95,15 @@ async function runStep(step: Step & Table, { request, campaign, say, signal }: S
     }
     const isSecured = tls && engine === 'ours';
     say(`${engine} starts${isSecured ? ' with TLS' : ''}`);
-    const folder = profiles && engine === 'plain' ? `${profiles}/plain` : profiles;
-    const options = { data, profiles: folder, signal, tls: isSecured, memoryBudgetMib, slowDisk: cold };
+    const folder = profiles && (engine === 'plain' || engine === 'baseline') ? `${profiles}/${engine}` : profiles;
+    const checkout = engine === 'baseline' ? request.baseline : undefined;
+    const program = checkout && nodeProgram(checkout);
+    const options = { data, program, profiles: folder, signal, tls: isSecured, memoryBudgetMib, slowDisk: cold };
     return withServers(engine, options, ({ addresses, redisAddresses, access, pids, heapFolder }, disk) => {
-      return drive(others, [...systems, { engine, addresses, redisAddresses, access, pids, heapFolder, disk }]);
+      return drive(others, [
+        ...systems,
+        { engine, checkout, addresses, redisAddresses, access, pids, heapFolder, disk },
+      ]);
     });
   };
   const reason = await drive(engines, []).then(

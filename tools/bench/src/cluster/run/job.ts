@@ -5,6 +5,8 @@ import type { Access } from '../servers/servers.ts';
 
 export interface System {
   readonly engine: EngineName;
+  /** The checkout whose client drives the nodes. Default: this one. */
+  readonly checkout?: string | undefined;
   readonly addresses: readonly string[];
   readonly redisAddresses?: readonly string[] | undefined;
   readonly access?: Access | undefined;

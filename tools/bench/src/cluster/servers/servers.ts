@@ -50,6 +50,7 @@ export const usualMemoryBudgetMib = 256;
 
 const starts: Readonly<Record<EngineName, (options: ServerOptions) => Promise<Servers>>> = {
   ours: startOurs,
+  baseline: startOurs,
   plain: startOurs,
   etcd: startEtcd,
   redis: startRedis,

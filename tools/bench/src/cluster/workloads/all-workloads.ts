@@ -22,7 +22,7 @@ function withOneToo(workload: Omit<Workload, 'callers'>): Workload[] {
   ];
 }
 
-const differentEngines: readonly EngineName[] = ['ours', 'etcd', 'redis', 'mongodb', 'ceiling'];
+const differentEngines: readonly EngineName[] = ['ours', 'baseline', 'etcd', 'redis', 'mongodb', 'ceiling'];
 
 const put: Omit<Workload, 'callers'> = {
   name: 'put',
