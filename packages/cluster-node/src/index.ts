@@ -44,7 +44,12 @@ export type { NamedKeyspace } from './cluster/topology/keyspace-settings.ts';
 export type { CopiesByCentre } from './cluster/topology/spread.ts';
 export type { KeyspaceConfig, MemberConfig, TopologyConfig } from './cluster/topology/topology-config.ts';
 export type { PlacedTopology, Topology } from './cluster/topology/topology.ts';
-export type { AtomicChangeRequest, AtomicReadRequest, AtomicReadResult } from './coordinator/atomic/atomic-request.ts';
+export type {
+  AtomicChangeRequest,
+  AtomicReadRequest,
+  AtomicReadResult,
+  GetBatchResult,
+} from './coordinator/atomic/atomic-request.ts';
 export type { AtomicChangeResult } from './coordinator/atomic/protocol.ts';
 export type { ScanEntry, ScannedValue, ScanRequest, ScanResult } from './coordinator/scan/scan-request.ts';
 export type { CanLose, CanLoseDomain } from './node/can-lose.ts';

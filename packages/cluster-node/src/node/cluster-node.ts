@@ -26,7 +26,12 @@ import { changeKeyspaces, type KeyspaceChangeRequest } from '../cluster/consensu
 import type { MemberHealth } from '../cluster/health/member-health.ts';
 import type { RedisAddresses } from '../cluster/membership/redis-addresses.ts';
 import type { PlacedTopology } from '../cluster/topology/topology.ts';
-import type { AtomicChangeRequest, AtomicReadRequest, AtomicReadResult } from '../coordinator/atomic/atomic-request.ts';
+import type {
+  AtomicChangeRequest,
+  AtomicReadRequest,
+  AtomicReadResult,
+  GetBatchResult,
+} from '../coordinator/atomic/atomic-request.ts';
 import type { AtomicChangeResult } from '../coordinator/atomic/protocol.ts';
 import type { Refused } from '../coordinator/request/request-driver.ts';
 import type { ScanRequest, ScanResult } from '../coordinator/scan/scan-request.ts';
@@ -353,6 +358,11 @@ export class ClusterNode {
   /** Reads several keys of a strong keyspace as of one moment. The callbacks and errors are those of {@link put}. */
   atomicRead(request: AtomicReadRequest, done: (result: AtomicReadResult) => void, refused: Refused): void {
     this.#parts.atomic.read(request, done, refused);
+  }
+
+  /** Reads keys of a strong keyspace in one round, but not as of one moment. The callbacks and errors are those of {@link put}. */
+  getBatch(request: AtomicReadRequest, done: (results: GetBatchResult) => void, refused: Refused): void {
+    this.#parts.atomic.getBatch(request, done, refused);
   }
 
   /** @throws RequestError before anything is sent */

@@ -30,6 +30,7 @@ import {
 } from '@kv/resp';
 import { type AtomicPart, type ChangeCondition } from '@kv/wire';
 import { redisKeyspaces } from '../../config/redis-options.ts';
+import { GatheredReads } from './gathered-reads.ts';
 import { openKeyspace } from './open-keyspace.ts';
 import { markTooLarge, refuse, unavailable, unknownOutcome } from './refusals.ts';
 import { ask, changeOnce, retry, tryTimeoutMs as timeoutMs } from './retries.ts';
@@ -60,12 +61,17 @@ export class KeyspaceStore implements Store<Version> {
   /** Half, so that wrong clocks do not matter. */
   readonly deletionsKeptMs: number = defaultOptions.purgeAfterMs / 2;
   readonly #member: RedisMember;
+  readonly #gathered: GatheredReads;
   /** Set while a command creates the keyspace. */
   #creating: Promise<void> | undefined;
 
   constructor(member: RedisMember, keyspace: string) {
     this.#member = member;
     this.keyspace = keyspace;
+    this.#gathered = new GatheredReads((keys, { tenant, arrivedAt }, maxWaitMs) => {
+      const request = { keyspace, keys, timeoutMs, maxWaitMs, tenant, arrivedAt };
+      return ask((done, refused) => member.entrance.getBatch(undefined, request, done, refused));
+    });
   }
 
   /** A keyspace that does not exist yet will be strong. */
@@ -93,10 +99,18 @@ export class KeyspaceStore implements Store<Version> {
   }
 
   read(keys: readonly Uint8Array[], options: RequestOptions = {}): Promise<KeyState<Version>[]> {
+    if (!this.#member.entrance.knows(this.keyspace))
+      return Promise.resolve(keys.map(() => ({ entry: undefined, version: undefined })));
+    const [key] = keys;
+    if (key === undefined || keys.length > 1 || options.transaction !== undefined || !this.isLinearizable)
+      return this.#readAlone(keys, options);
+    return this.#gathered.read(key, options, (result) => (result ? [stateOf(result)] : this.#readAlone(keys, options)));
+  }
+
+  #readAlone(keys: readonly Uint8Array[], options: RequestOptions): Promise<KeyState<Version>[]> {
     const { tenant, transaction, arrivedAt } = options;
     const { entrance } = this.#member;
     const { keyspace } = this;
-    if (!entrance.knows(keyspace)) return Promise.resolve(keys.map(() => ({ entry: undefined, version: undefined })));
     const [key] = keys;
     return retry(
       async (maxWaitMs) => {

@@ -6,7 +6,7 @@ import { sameVersion, type Version } from '@kv/quorum';
 import type { AtomicPart, AtomicStep, Intent, PendingIntent, TopologyKeyspace } from '@kv/wire';
 import { needsStrongKeyspace } from '@kv/wire/internal';
 import type { Uses } from '../../base/basics.ts';
-import { changeCounters, countAnswer } from '../../base/count-requests.ts';
+import { changeCounters, countAnswer, countRead } from '../../base/count-requests.ts';
 import { RequestError } from '../../base/errors.ts';
 import type { IsGone } from '../../base/forget-members.ts';
 import { maxTimeoutMs } from '../../base/options.ts';
@@ -36,6 +36,7 @@ import {
   type AtomicReadResult,
   checkedKeys,
   checkedParts,
+  type GetBatchResult,
   limitsOf,
 } from './atomic-request.ts';
 import { type BatchParts, BatchedGets } from './batched-gets.ts';
@@ -126,6 +127,29 @@ export class AtomicCoordinator implements Intents, Settler {
       done(result);
     };
     run.during(this.#read(registers, keys, limits)).then(answer, orThrow(refused));
+  }
+
+  /** Reads each key as a get would, in one round. Each key that it serves counts as a get. The errors are those of {@link change}. */
+  getBatch(request: AtomicReadRequest, done: (results: GetBatchResult) => void, refused: Refused): void {
+    const { clock, codec, topology } = this.#parts;
+    const startedAt = clock.monotonicMs();
+    const timing = originOf(request, startedAt);
+    const { keyspace, registers } = this.#begin(request, timing);
+    const keys = checkedKeys(request.keys, limitsOf({ keyspace: request.keyspace }));
+    const answer = (readings: readonly (RegisterReading | undefined)[]): void => {
+      const tookMs = clock.monotonicMs() - startedAt;
+      const results = keys.map((key, index) => {
+        const reading = readings[index];
+        // The reading has judged expiry already.
+        const result = reading && decodeOrFail(this.#parts, () => toGetResult(readResult(reading), codec, 0));
+        if (result?.outcome !== 'found' && result?.outcome !== 'absent') return undefined;
+        const recordKey = { partition: topology().partitionOf(key), keyspaceId: keyspace.id, key };
+        countRead(this.#parts, { recordKey }, result, tookMs, timing);
+        return result;
+      });
+      done(results);
+    };
+    new BatchedGets(this.#parts, registers).read(keys).then(answer, orThrow(refused));
   }
 
   /** Serves a step that another member forwarded to this one, the first owner of the key. */

@@ -6,7 +6,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { valuesIn } from '../../testing/atomic-cluster.ts';
 import { TestCluster } from '../../testing/test-cluster.ts';
 import type { TestMember } from '../../testing/test-member.ts';
-import type { AtomicReadResult } from './atomic-request.ts';
+import type { AtomicReadRequest, AtomicReadResult, GetBatchResult } from './atomic-request.ts';
 import { withholdHello } from '../../testing/withhold-hello.ts';
 
 const keyspace = 'strong';
@@ -119,10 +119,13 @@ describe('a read of 100 keys', () => {
   }
 
   /** Time moves in steps of 1 ms, because every owner is late after a usual step. */
-  async function readWithin(ms: number) {
-    let result: AtomicReadResult | undefined;
+  async function resultWithin<Result>(
+    ms: number,
+    ask: (request: AtomicReadRequest, done: (result: Result) => void, refused: () => void) => void,
+  ) {
+    let result: Result | undefined;
     const request = { keyspace, keys: keys.map((key) => Buffer.from(key)) };
-    member.node!.atomicRead(
+    ask(
       request,
       (read) => (result = read),
       () => expect.unreachable(),
@@ -131,6 +134,11 @@ describe('a read of 100 keys', () => {
       cluster.time.advance(1);
       await cluster.settle();
     }
+    return result;
+  }
+
+  async function readWithin(ms: number) {
+    const result = await resultWithin<AtomicReadResult>(ms, (...call) => member.node!.atomicRead(...call));
     return result && valuesIn(result);
   }
 
@@ -162,6 +170,29 @@ describe('a read of 100 keys', () => {
     cluster.members[index]!.intercept = () => undefined;
     expect(await readWithin(50)).toEqual(stored);
     expect(sent).not.toContain('register-query');
+  });
+
+  async function getBatch() {
+    const results = await resultWithin<GetBatchResult>(50, (...call) => member.node!.getBatch(...call));
+    return results!.map((result) =>
+      result?.outcome === 'found' ? Buffer.from(result.value).toString() : result?.outcome,
+    );
+  }
+
+  it('by getBatch takes one pass, and counts each key as a get', async () => {
+    const { counters } = member.node!;
+    const before = { ...counters };
+    expect(await getBatch()).toEqual(stored.map((value) => value ?? 'absent'));
+    expect(sent.length).toBeLessThanOrEqual(4);
+    expect([counters.readsFound - before.readsFound, counters.readsAbsent - before.readsAbsent]).toEqual([5, 95]);
+  });
+
+  it('by getBatch returns no value that a write has replaced without its coordinator', async () => {
+    const [, writer, other] = cluster.members as [TestMember, TestMember, TestMember];
+    for (const each of [writer, other]) cluster.cut(member, each);
+    await cluster.change(writer, 'k0', 'new');
+    cluster.heal();
+    expect([undefined, 'new']).toContain((await getBatch())[0]);
   });
 
   it('sends no batch to a member that has not said hello', async () => {

@@ -43,6 +43,9 @@ export type AtomicReadResult =
   /** The receipt is that of a key that could not be read. */
   | { readonly outcome: 'unavailable' | 'timed-out'; readonly receipt: Receipt };
 
+/** In the order of the keys. Has undefined for a key that needs a get of its own. */
+export type GetBatchResult = readonly (Extract<GetResult, { outcome: 'found' | 'absent' }> | undefined)[];
+
 /** The most bytes of values that an atomic read returns. The answer must fit into one frame. */
 export const maxAtomicReadBytes: number = 3 * 1024 * 1024;
 

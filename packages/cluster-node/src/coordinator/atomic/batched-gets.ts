@@ -45,7 +45,7 @@ interface KeyRead {
   readonly answers: Map<string, QueriedRegister | undefined>;
 }
 
-/** Serves the passes of one atomic read. */
+/** Serves one batch of gets, or the passes of one atomic read. */
 export class BatchedGets {
   readonly #parts: BatchParts;
   readonly #registers: KeyspaceRegisters;

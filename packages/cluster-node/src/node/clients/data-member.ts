@@ -15,6 +15,7 @@ import type {
   AtomicChangeRequest,
   AtomicReadRequest,
   AtomicReadResult,
+  GetBatchResult,
 } from '../../coordinator/atomic/atomic-request.ts';
 import type { AtomicChangeResult } from '../../coordinator/atomic/protocol.ts';
 import type { Refused } from '../../coordinator/request/request-driver.ts';
@@ -33,6 +34,7 @@ export interface DataMember {
   change(request: ChangeRequest, done: (result: ChangeResult) => void, refused: Refused): void;
   atomicChange(request: AtomicChangeRequest, done: (result: AtomicChangeResult) => void, refused: Refused): void;
   atomicRead(request: AtomicReadRequest, done: (result: AtomicReadResult) => void, refused: Refused): void;
+  getBatch(request: AtomicReadRequest, done: (results: GetBatchResult) => void, refused: Refused): void;
   scan(request: ScanRequest, done: (result: ScanResult) => void): void;
   changeKeyspace(request: KeyspaceChangeRequest, done: (result: TopologyChangeResult) => void): void;
 }

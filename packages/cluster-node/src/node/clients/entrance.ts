@@ -35,6 +35,7 @@ import type {
   AtomicChangeRequest,
   AtomicReadRequest,
   AtomicReadResult,
+  GetBatchResult,
 } from '../../coordinator/atomic/atomic-request.ts';
 import type { AtomicChangeResult } from '../../coordinator/atomic/protocol.ts';
 import type { Refused } from '../../coordinator/request/request-driver.ts';
@@ -49,7 +50,16 @@ import { clientRequest, type Operation, type RequestKind } from './client-reques
 import type { DataMember } from './data-member.ts';
 import { describeRefused } from './refused-request.ts';
 import type { Slot, Work, WorkQueue } from './work-queue.ts';
-import { scanWork, workOfChange, workOfCommand, workOfGet, workOfKeys, workOfParts, writeWork } from './work.ts';
+import {
+  scanWork,
+  workOfChange,
+  workOfCommand,
+  workOfGet,
+  workOfGets,
+  workOfKeys,
+  workOfParts,
+  writeWork,
+} from './work.ts';
 
 /** A write of one key, in a keyspace of any mode. */
 export interface KeyWrite {
@@ -288,6 +298,16 @@ export class Entrance {
     this.authorize(caller, request.keyspace, { type: 'atomic-read', keys: request.keys });
     const work = workOfKeys(request.keys.length, request.transaction === 'begins' ? [] : undefined);
     this.#inTurn(work, request, done, refused, (...call) => this.#member.atomicRead(...call));
+  }
+
+  getBatch(
+    caller: Caller | undefined,
+    request: AtomicReadRequest & Pick<TransactionPart, 'maxWaitMs'>,
+    done: (results: GetBatchResult) => void,
+    refused: Refused,
+  ): void {
+    this.authorize(caller, request.keyspace, { type: 'atomic-read', keys: request.keys });
+    this.#inTurn(workOfGets(request.keys.length), request, done, refused, (...call) => this.#member.getBatch(...call));
   }
 
   /** Without `refused` the request starts at once, however busy the member is. */

@@ -20,6 +20,7 @@ export function guardedMember(member: DataMember, access: Pick<AccessControl, 'c
     change: (request, done, refused) => entrance.change(caller, request, done, refused),
     atomicChange: (request, done, refused) => entrance.atomicChange(caller, request, done, refused),
     atomicRead: (request, done, refused) => entrance.atomicRead(caller, request, done, refused),
+    getBatch: (request, done, refused) => entrance.getBatch(caller, request, done, refused),
     scan: (request, done) => entrance.scan(caller, request, done),
     changeKeyspace: (request, done) => entrance.changeKeyspace(caller, request, done),
   };

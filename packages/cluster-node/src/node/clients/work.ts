@@ -49,6 +49,10 @@ export function workOfGet(beginsTransaction: boolean): Work {
   return beginsTransaction ? firstReadWork : readWork;
 }
 
+export function workOfGets(count: number): Work {
+  return { lane: 'read', cost: count, isOneRound: true };
+}
+
 export function workOfChange(change: Change | ChangeRequest): Work {
   return writesLock(change) ? lockWork : changeWork;
 }
