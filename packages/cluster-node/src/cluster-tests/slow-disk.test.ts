@@ -56,11 +56,12 @@ async function coldCluster(replicas: number, readsInFlight = 32) {
     const { topology } = member.node!;
     return topology.owners(topology.keyspace(keyspace)!, partitionOf(key)).includes(member.id);
   };
-  // Lookups in one block would share their read, so each key fills a block.
+  // Lookups in one block would share their read, so the content type of each key fills a block.
+  const filling = { keyspace, level: 'all', contentType: 'text/'.padEnd(128, 'x') } as const;
   const [hot = '', filler = '', ...keys] = Array.from({ length: 200 }, (_, n) => `key-${n}`.padEnd(300, '.'))
     .filter(owns)
     .slice(0, 22);
-  for (const key of [...keys, filler]) await cluster.put(member, key, 'old'.padEnd(4096), { keyspace, level: 'all' });
+  for (const key of [...keys, filler]) await cluster.put(member, key, 'old'.padEnd(4096), filling);
   await cluster.elapse(3000);
   const get = (key: string, timeoutMs = 20_000) =>
     new Promise<GetResult>((done) => member.node!.get({ keyspace, key: bytes(key), r: 1, timeoutMs }, done));
