@@ -41,6 +41,7 @@ function askFor(method: string, write: DataMember['delete']): Promise<Response> 
     change: nothing,
     atomicChange: nothing,
     atomicRead: nothing,
+    getBatch: nothing,
     changeKeyspace: nothing,
     founding: undefined,
     changeMembers: nothing,
