@@ -54,10 +54,15 @@ async function copyStorage({ copies }: ClusterNode, from: string, to: string): P
     await copyFiles(join(checkpoints, name), to, await readdir(join(checkpoints, name)));
     await copyFiles(from, to, ['identity.json']);
   } finally {
-    // Backups run one at a time, so other checkpoints with this prefix are left from a process that was killed.
-    const own = (await namesIn(checkpoints)).filter((each) => each.startsWith(checkpointPrefix));
-    for (const each of own) await rm(join(checkpoints, each), { recursive: true, force: true });
+    await removeBackupCheckpoints(from);
   }
+}
+
+/** No backup may be running. A process that was killed leaves its checkpoint, which keeps deleted values on the disk. */
+export async function removeBackupCheckpoints(memberFolder: string): Promise<void> {
+  const checkpoints = join(memberFolder, 'checkpoints');
+  const own = (await namesIn(checkpoints)).filter((each) => each.startsWith(checkpointPrefix));
+  for (const each of own) await rm(join(checkpoints, each), { recursive: true, force: true });
 }
 
 async function copyFiles(from: string, to: string, names: readonly string[]): Promise<void> {

@@ -24,6 +24,13 @@ const quickRestart = { witnessMs: 0, confirmationMs: 500 };
 
 const silentLog = { info: () => undefined, warn: () => undefined, error: () => undefined };
 
+/** The options of `openKv` that belong to the store. Of the openers of one folder, the first one sets them. */
+export interface StoreSettings {
+  /** Of each member, in MiB. */
+  readonly memoryBudget: number;
+  readonly eraseWithinMs?: number | undefined;
+}
+
 export class EmbeddedCluster {
   readonly network: Network = new Network();
   readonly clocks: Clocks = storeClocks();
@@ -31,7 +38,7 @@ export class EmbeddedCluster {
   /** Called after a member has started or stopped. */
   onChange: (() => void) | undefined;
   readonly #store: Store;
-  readonly #memoryBudget: number;
+  readonly #settings: StoreSettings;
   /** The members that are open, by id. A member that has failed stays here until it is stopped. */
   readonly #open = new Map<string, { readonly member: ClusterNode; readonly timers: BackgroundTimers }>();
   /** The addresses that members announce in place of those in the topology, by id. */
@@ -40,11 +47,19 @@ export class EmbeddedCluster {
   #queue: Promise<unknown> = Promise.resolve();
   #closing: Promise<void> | undefined;
 
-  /** @param memoryBudget of each member, in MiB */
-  constructor(store: Store, memoryBudget: number) {
+  constructor(store: Store, settings: StoreSettings) {
     this.#store = store;
     this.members = store.topology.members;
-    this.#memoryBudget = memoryBudget;
+    this.#settings = settings;
+  }
+
+  get isClosed(): boolean {
+    return this.#closing !== undefined;
+  }
+
+  /** Resolves when the earlier starts, stops and backups have ended. */
+  async settled(): Promise<void> {
+    await this.#queue;
   }
 
   isRunning(id: string): boolean {
@@ -121,9 +136,11 @@ export class EmbeddedCluster {
     };
     const transport = this.network.transportOf(id);
     const ports = { clock: this.clocks.member, timers, random: systemRandom, transport, log: silentLog, fatal };
-    const storage = { memoryBudget: this.#memoryBudget * mebibyte, readsInFlight: threadPool().readsInFlight };
+    const { memoryBudget, eraseWithinMs } = this.#settings;
+    const storage = { memoryBudget: memoryBudget * mebibyte, readsInFlight: threadPool().readsInFlight };
     // An idle store must write nothing, and it has no other machine to turn to.
-    const options = { ...quickRestart, storage, diskProbeMs: never, scrubIntervalMs: never, sizeIntervalMs: 10_000 };
+    const intervals = { diskProbeMs: never, scrubIntervalMs: never, sizeIntervalMs: 10_000 };
+    const options = { ...quickRestart, ...intervals, storage, ...(eraseWithinMs !== undefined && { eraseWithinMs }) };
     const given = { topology, nodeId: id, address: this.#addresses.get(id), founding: defaultFounding, options };
     const member = await this.#store.openMember(id, (storagePorts, create) =>
       ClusterNode.open({ ...ports, ...storagePorts }, { ...given, create }, strategies),

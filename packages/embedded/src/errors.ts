@@ -9,7 +9,7 @@
  * - `DATA_DAMAGED`: files of the store are missing or corrupted.
  * - `OPEN_FAILED`: the store cannot be opened for another reason, such as a full disk. `cause` has the details.
  * - `BUNDLED`: the program is a bundle, and the package that a store in a folder needs is not installed beside it.
- * - `BACKUP_FAILED`, `SERVE_FAILED`: `backup` or `serve` has failed; the message says why.
+ * - `BACKUP_FAILED`, `SERVE_FAILED`, `ERASE_FAILED`: `backup`, `serve` or `erase` has failed; the message says why.
  * - `UNKNOWN_NODE`: the store has no node of this number.
  * - `CLOSED`: the store was closed.
  */
@@ -24,6 +24,7 @@ export type EmbeddedErrorCode =
   | 'BUNDLED'
   | 'BACKUP_FAILED'
   | 'SERVE_FAILED'
+  | 'ERASE_FAILED'
   | 'UNKNOWN_NODE'
   | 'CLOSED';
 

@@ -3,7 +3,7 @@ import { statSync } from 'node:fs';
 import { join } from 'node:path';
 import { embeddedLockFile } from '@kv/member-host/internal';
 import { backUp } from './backup.ts';
-import { EmbeddedCluster } from './embedded-cluster.ts';
+import { EmbeddedCluster, type StoreSettings } from './embedded-cluster.ts';
 import { folderStore, prepareFolder } from './folder-store.ts';
 import { type Host, hostVersion, startHost } from './host.ts';
 import { Loopback } from './loopback.ts';
@@ -28,12 +28,12 @@ const folders = ((globalThis as Record<symbol, Map<string, Folder> | undefined>)
   Symbol.for(`kv.embedded.folders.${hostVersion}`)
 ] ??= new Map<string, Folder>());
 
-/** @param memoryBudget in MiB; it counts only for the first opener @throws EmbeddedError */
-export async function openFolderHost(data: string, memoryBudget: number): Promise<Host> {
+/** @param settings count only for the first opener @throws EmbeddedError */
+export async function openFolderHost(data: string, settings: StoreSettings): Promise<Host> {
   const path = prepareFolder(data);
   const shared = await inTurn(path, async (folder) => {
     if (folder.shared === undefined || folder.shared.lockInode !== lockInodeIn(path)) {
-      folder.shared = { host: await start(path, memoryBudget), lockInode: lockInodeIn(path), openers: 0 };
+      folder.shared = { host: await start(path, settings), lockInode: lockInodeIn(path), openers: 0 };
     }
     folder.shared.openers += 1;
     return folder.shared;
@@ -59,8 +59,8 @@ function lockInodeIn(path: string): bigint | undefined {
   return statSync(join(path, embeddedLockFile), { bigint: true, throwIfNoEntry: false })?.ino;
 }
 
-async function start(path: string, memoryBudget: number): Promise<Host> {
-  const cluster = new EmbeddedCluster(await folderStore(path), memoryBudget);
+async function start(path: string, settings: StoreSettings): Promise<Host> {
+  const cluster = new EmbeddedCluster(await folderStore(path), settings);
   const host = await startHost(cluster);
   const loopback = new Loopback(cluster, path);
   return {

@@ -99,7 +99,7 @@ it('shares the store among openers, also through a link or another copy of the m
   const [first, second, host] = await Promise.all([
     openKv({ data }),
     openKv({ data: join(parent, 'link/app/data') }),
-    copy.openFolderHost(data, 32),
+    copy.openFolderHost(data, { memoryBudget: 32 }),
   ]);
   await first.keyspace().set('key', 'shared');
   await Promise.all([first.close(), first.close(), host.close()]);
@@ -139,7 +139,7 @@ it('writes nothing while it is idle, also after it was opened again', async () =
 
   // Members work by real timers, but decide by their monotonic clock what is due.
   let aheadMs = 0;
-  const cluster = new EmbeddedCluster(await folderStore(data), 32);
+  const cluster = new EmbeddedCluster(await folderStore(data), { memoryBudget: 32 });
   const { member } = cluster.clocks;
   const [wallMs, monotonicMs] = [member.wallMs.bind(member), member.monotonicMs.bind(member)];
   vi.spyOn(member, 'monotonicMs').mockImplementation(() => monotonicMs() + aheadMs);

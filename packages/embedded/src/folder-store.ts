@@ -6,6 +6,7 @@ import { type FileLock, NodeFileSystem, openManifestFile } from '@kv/lsm-storage
 import { makeFolder, prepareDataFolder, readCluster, writeCluster } from '@kv/member-host';
 import { embeddedLockFile, inventCluster, markCreated, topologyOf, writeServedAddress } from '@kv/member-host/internal';
 import { diskPorts } from '@kv/member-host/disk';
+import { removeBackupCheckpoints } from './backup.ts';
 import { EmbeddedError, type EmbeddedErrorCode } from './errors.ts';
 import { addressAt, type OpenMember, type Store } from './store.ts';
 
@@ -68,6 +69,7 @@ async function openMember(folder: string, id: string, open: OpenMember): Promise
     makeFolder(path);
     // A server keeps the manifest on a thread that never ends. Here no thread may outlast `close`.
     member = await open({ ...diskPorts(path), openManifest: async () => openManifestFile(path) }, !listed.created);
+    await removeBackupCheckpoints(path);
     if (!listed.created) markCreated(folder, id);
     // Servers that joined from other folders are not in `cluster.json`.
     const { length } = member.topology.state.members;

@@ -5,10 +5,11 @@
 import type { Transport } from '@kv/client-sdk';
 import type { MemberConfig } from '@kv/cluster-node';
 import type { EmbeddedCluster } from './embedded-cluster.ts';
+import { erase } from './erase.ts';
 import { EmbeddedError } from './errors.ts';
 import type { Clocks } from './time.ts';
 
-export const hostVersion = 1;
+export const hostVersion = 2;
 
 export interface EmbeddedNode {
   /** Such as `node-2`. Receipts use this name. */
@@ -39,6 +40,7 @@ export interface Host {
   readonly nodes: readonly EmbeddedNode[];
   backup(folder: string): Promise<void>;
   serve(port: number | undefined): Promise<Serving>;
+  erase(): Promise<void>;
   /** Each opener calls it once. */
   close(): Promise<void>;
 }
@@ -65,6 +67,7 @@ export async function startHost(cluster: EmbeddedCluster): Promise<Host> {
     ...{ transport, clocks, addresses: members.map(({ address }) => address), nodes: members.map(nodeOf) },
     backup: () => Promise.reject(new EmbeddedError('BACKUP_FAILED', `backup ${inMemory}`)),
     serve: () => Promise.reject(new EmbeddedError('SERVE_FAILED', `serve ${inMemory}`)),
+    erase: () => erase(cluster),
     close: () => cluster.close(),
   };
 }

@@ -166,7 +166,14 @@ it.each([
   ['./data', "openKv takes an object such as { data: './data' }, got './data'"],
   [null, 'got null'],
   [new URL('file:///data'), 'openKv takes an object'],
-  [{ dir: './data' }, 'openKv has no option dir: its options are data, nodes, memoryBudget, timeoutMs, tracer'],
+  [
+    { dir: './data' },
+    'openKv has no option dir: its options are data, nodes, memoryBudget, timeoutMs, eraseWithinMs, tracer',
+  ],
+  [
+    { eraseWithinMs: 30 },
+    'eraseWithinMs must be at least 10000 milliseconds, or Infinity to erase only on request, got 30',
+  ],
   [{ nodes: 0 }, 'nodes must be a whole number from 1 to 32, got 0'],
   [{ nodes: '3' }, "got '3'"],
   [{ memoryBudget: 64 * 1024 * 1024 }, 'memoryBudget must be a whole number from 16 to 1048576'],

@@ -25,6 +25,11 @@ export interface EmbeddedKv extends KvClient {
    * @throws EmbeddedError SERVE_FAILED
    */
   serve(options?: ServeOptions): Promise<Serving>;
+  /**
+   * Removes from the store's files all values that were deleted, replaced, expired or dropped before the call. Calls go on meanwhile.
+   * @throws EmbeddedError ERASE_FAILED, CLOSED
+   */
+  erase(): Promise<void>;
 }
 
 const defaultMemoryBudget = 32;
@@ -38,11 +43,12 @@ const warned = new Set<string>();
  */
 export async function openKv(options: OpenKvOptions = {}): Promise<EmbeddedKv> {
   checkOptions(options);
-  const { data, nodes = 1, memoryBudget = defaultMemoryBudget, timeoutMs, tracer } = options;
+  const { data, nodes = 1, memoryBudget = defaultMemoryBudget, eraseWithinMs, timeoutMs, tracer } = options;
+  const settings = { memoryBudget, eraseWithinMs };
   const host =
     data === undefined
-      ? await startHost(new EmbeddedCluster(memoryStore(nodes), memoryBudget))
-      : await (await loadFolderHost()).openFolderHost(data, memoryBudget);
+      ? await startHost(new EmbeddedCluster(memoryStore(nodes), settings))
+      : await (await loadFolderHost()).openFolderHost(data, settings);
   try {
     return withHost(await connectWith(clientPorts(host), { nodes: host.addresses, timeoutMs, tracer }), host);
   } catch (error) {
@@ -96,6 +102,7 @@ function withHost(client: KvClient, host: Host): EmbeddedKv {
     },
     backup: (folder: string) => whileOpen(() => host.backup(checkedFolder('the argument of backup', folder))),
     serve: (options: ServeOptions = {}) => whileOpen(() => host.serve(checkedPort(options))),
+    erase: () => whileOpen(() => host.erase()),
     async close(options?: CloseOptions): Promise<void> {
       await closeClient(options);
       await (closing ??= host.close());

@@ -11,6 +11,8 @@ export interface OpenKvOptions {
   readonly nodes?: number | undefined;
   /** Memory for each node's memtables, cache and indexes, in MiB, at least 16. Default 32. */
   readonly memoryBudget?: number | undefined;
+  /** While the store is open, deleted values leave its files within this time. Default 30 days. With `Infinity`, only `erase` removes them. */
+  readonly eraseWithinMs?: number | undefined;
   /** The time for each call that does not name its own, in milliseconds. Default 5000. Waiting in a queue can extend it. */
   readonly timeoutMs?: number | undefined;
   /** Makes a span for each call, as the option of `connect` does. */
@@ -18,7 +20,9 @@ export interface OpenKvOptions {
 }
 
 const ranges = { nodes: [1, 32], memoryBudget: [16, 1_048_576], timeoutMs: [1, 2 ** 31 - 1] } as const;
-const names = ['data', ...Object.keys(ranges), 'tracer'];
+const names = ['data', ...Object.keys(ranges), 'eraseWithinMs', 'tracer'];
+/** Each pass may rewrite the whole store. A smaller number is probably meant as days or seconds. */
+const minEraseWithinMs = 10_000;
 
 /** @throws EmbeddedError INVALID_OPTION */
 export function checkOptions(options: OpenKvOptions): void {
@@ -33,7 +37,11 @@ export function checkOptions(options: OpenKvOptions): void {
     if (value === undefined || (Number.isInteger(value) && value >= min && value <= max)) continue;
     throw invalid(`${name} must be a whole number from ${min} to ${max}, got ${inspect(value)}`);
   }
-  const { data, nodes = 1, tracer } = options;
+  const { data, nodes = 1, eraseWithinMs = Infinity, tracer } = options;
+  if (typeof eraseWithinMs !== 'number' || !(eraseWithinMs >= minEraseWithinMs)) {
+    const expected = `at least ${minEraseWithinMs} milliseconds, or Infinity to erase only on request`;
+    throw invalid(`eraseWithinMs must be ${expected}, got ${inspect(eraseWithinMs)}`);
+  }
   if (tracer !== undefined && typeof tracer?.startSpan !== 'function') {
     throw invalid("tracer must be the result of trace.getTracer('name') of @opentelemetry/api");
   }
