@@ -48,7 +48,7 @@ it.each([
   expect(warn).not.toHaveBeenCalled();
 });
 
-describe('one store for several namespaces', () => {
+describe('one KeyvKv store shared by several namespaces', () => {
   const advice = 'give each namespace its own';
   const share = (options = {}, shared = store()): [Keyv, Keyv] =>
     ['first', 'second'].map((namespace) => new Keyv({ store: shared, namespace, throwOnErrors: true, ...options })) as [
@@ -74,7 +74,7 @@ describe('one store for several namespaces', () => {
     expect([await first.has('k'), await second.has('k')]).toEqual([true, false]);
   });
 
-  it('calls no listener of the application, and leaves Map as it was', async () => {
+  it('calls no error listener of the application, and leaves Map.prototype.get unchanged', async () => {
     const [shared, listener, before] = [store(), vitest.vi.fn(), Object.getOwnPropertyDescriptor(Map.prototype, 'get')];
     const first = new Keyv({ store: shared, namespace: 'former', throwOnErrors: true }).on('error', listener);
     shared.on('error', listener);
@@ -94,7 +94,7 @@ describe('one store for several namespaces', () => {
     shared.on('error', (error) => errors.push(error));
     first.namespace = 'first';
     expect(shared.opts).toBeDefined();
-    // Keyv 4 takes a store in the same steps.
+    // These steps are how Keyv 4 attaches to a store.
     const older = new EventEmitter().on('error', (error) => errors.push(error));
     shared.on('error', (error) => older.emit('error', error));
     shared.namespace = 'older';
@@ -102,7 +102,7 @@ describe('one store for several namespaces', () => {
     expect(errors).toEqual([]);
   });
 
-  it('warns once, as soon as it is shared', () => {
+  it('warns once, as soon as a second namespace uses the store', () => {
     const warn = vitest.vi.spyOn(process, 'emitWarning').mockReturnValue();
     vitest.onTestFinished(() => warn.mockRestore());
     const shared = store();
@@ -110,7 +110,7 @@ describe('one store for several namespaces', () => {
     expect(warn.mock.calls).toEqual([[expect.stringContaining('createKeyv'), { code: 'KV_SHARED_KEYV_STORE' }]]);
   });
 
-  it('refuses, with one warning, the calls whose namespace it cannot know', async () => {
+  it('rejects calls whose namespace is ambiguous, and warns once', async () => {
     const warn = vitest.vi.spyOn(process, 'emitWarning').mockReturnValue();
     vitest.onTestFinished(() => warn.mockRestore());
     const shared = store();
@@ -125,7 +125,7 @@ describe('one store for several namespaces', () => {
     await expect(share({ useKeyPrefix: false })[0].set('k', 1)).rejects.toThrow(advice);
   });
 
-  it('is refused by Keyv 6, whose calls name no namespace', () => {
+  it('throws for a second namespace with Keyv 6, whose calls name no namespace', () => {
     const shared = store();
     const open = (namespace: string): Keyv => new Keyv6({ store: shared, namespace });
     expect([open('a').namespace, open('a').namespace]).toEqual(['a', 'a']);
@@ -141,7 +141,7 @@ describe.each([
   const open = (namespace?: string): Keyv =>
     new Version({ store: store(), ...(namespace !== undefined && { namespace }), ...options });
 
-  it('says of each of many values whether it was set, and lets them expire', async () => {
+  it('setMany reports success for each entry, and stores the TTL', async () => {
     const entries = ['a', 'b'].map((key) => ({ key, value: key, ttl: 60_000 }));
     expect(await open('many').setMany(entries)).toEqual([true, true]);
     expect(await open('many').getMany(['a', 'none', 'b'])).toEqual(['a', undefined, 'b']);
@@ -149,7 +149,7 @@ describe.each([
     expect(entry.found && Math.round(((entry.expiresAt ?? 0) - Date.now()) / 60_000)).toBe(1);
   });
 
-  it('makes a set and a deletion in the order of their calls, though the first is not awaited', async () => {
+  it('applies set and delete in call order, even if the first call is not awaited', async () => {
     const keyv = open('order');
     expect(await Promise.all([keyv.set('k', 1), keyv.delete('k')])).toEqual([true, true]);
     expect(await keyv.get('k')).toBeUndefined();
@@ -157,7 +157,7 @@ describe.each([
     expect(await keyv.get('k')).toBe(2);
   });
 
-  it('clears the value of an earlier set that is not awaited, however slow that set is', async () => {
+  it('clear removes the value of an earlier set that was not awaited', async () => {
     const keyspace = kv.keyspace();
     const [set, scan] = [vitest.vi.spyOn(keyspace, 'set'), vitest.vi.spyOn(keyspace, 'scanPage')];
     const keyv = new Version({ store: new KeyvKv(keyspace), namespace: 'order', ...options });
@@ -192,7 +192,7 @@ describe.each([
     expect([await open('before').get('k'), await open('after').get('k')]).toEqual([1, undefined]);
   });
 
-  it('reads what release 0.2.0 stored, until it is replaced or deleted', async () => {
+  it('reads a value that release 0.2.0 stored, until the value is replaced or deleted', async () => {
     const keyv = open('old');
     await kv.keyspace().set(formerKey, '{"value":"stored"}');
     expect([await keyv.get('k'), await keyv.has('k'), await keyv.delete('k')]).toEqual(['stored', true, true]);
@@ -207,25 +207,28 @@ describe.each([
 describe.each([
   { name: 'Keyv 5 without key prefix', Version: Keyv, options: { useKeyPrefix: false }, keyspace: 'bare-5' },
   { name: 'Keyv 6 without a namespace', Version: Keyv6, options: {}, keyspace: 'bare-6' },
-])('$name, beside the keys of others', ({ Version, options, keyspace }) => {
+])('$name, in a keyspace shared with other keys', ({ Version, options, keyspace }) => {
   const open = (): Keyv => new Version({ store: new KeyvKv(kv.keyspace(keyspace)), ...options });
   beforeAll(() => kv.keyspaces.create(keyspace, {}));
 
-  it.each([{ value: 5 }, '{"value":5,"unit":"s"}', 'the "value": 5'])("leaves the application's %j", async (own) => {
-    const keyv = open();
-    const key = `settings ${JSON.stringify(own).length}`;
-    await kv.keyspace(keyspace).set(key, own);
-    await keyv.set(key, 1);
-    await keyv.delete(key);
-    expect(await keyv.has(key)).toBe(false);
-    expect(await kv.keyspace(keyspace).get(key)).toEqual(own);
-  });
+  it.each([{ value: 5 }, '{"value":5,"unit":"s"}', 'the "value": 5'])(
+    "does not overwrite or delete the application's value %j",
+    async (own) => {
+      const keyv = open();
+      const key = `settings ${JSON.stringify(own).length}`;
+      await kv.keyspace(keyspace).set(key, own);
+      await keyv.set(key, 1);
+      await keyv.delete(key);
+      expect(await keyv.has(key)).toBe(false);
+      expect(await kv.keyspace(keyspace).get(key)).toEqual(own);
+    },
+  );
 
   it.each([
     ['none', { value: 5 }],
     ['text', 'value=5'],
     ['bytes', Buffer.of(5)],
-  ])('finds what release 0.2.0 stored with another serializer: %s', async (key, stored) => {
+  ])('finds a value that release 0.2.0 stored with another serializer: %s', async (key, stored) => {
     await kv.keyspace(keyspace).set(key, stored);
     expect(await (open().store as KeyvKv).has(key)).toBe(true);
   });
@@ -246,7 +249,7 @@ describe.each([
   });
 });
 
-it('Keyv 6 reads what Keyv 5 stored', async () => {
+it('Keyv 6 reads a value that Keyv 5 stored', async () => {
   await new Keyv({ store: store() }).set('upgraded', 5);
   expect(await new Keyv6({ store: store() }).get('upgraded')).toBe(5);
 });
@@ -290,7 +293,7 @@ describe('unstorage', () => {
     expect(await kv.keyspace().has('beside')).toBe(true);
   });
 
-  it('keeps storages apart whose prefixes begin alike, also what release 0.2.0 stored in them', async () => {
+  it('isolates storages with the prefixes app and app2, including values that release 0.2.0 stored', async () => {
     const [app, app2] = ['app', 'app2'].map((prefix) =>
       createStorage({ driver: kvDriver({ keyspace: kv.keyspace(), prefix }) }),
     ) as [Storage, Storage];
@@ -307,7 +310,7 @@ describe('unstorage', () => {
     expect((await app2.getItems(['k', 'old'])).map(({ value }) => value)).toEqual(['of app2', 'b']);
   });
 
-  it('lets values live for so many seconds', async () => {
+  it('setItem takes the ttl in seconds', async () => {
     const before = Date.now();
     await storage.setItem('short', 'a', { ttl: 60 });
     const entry = await kv.keyspace().getEntry('storage/short');

@@ -1,4 +1,4 @@
-/** The SDK meets what speaks TLS: what it trusts, and what it says where it does not. */
+/** The SDK against TLS servers: which certificates it trusts, and its error messages when a connection fails. */
 import { createServer, type Server } from 'node:http';
 import { createServer as createTlsServer, type ServerOptions } from 'node:https';
 import type { AddressInfo } from 'node:net';
@@ -19,7 +19,7 @@ afterEach(() => {
   for (const server of servers.splice(0)) server.close();
 });
 
-/** Something that answers every request with 418, by TLS if it has a certificate. Returns its address. */
+/** Starts a server that answers every upgrade with 418, over TLS if a credential is given. Returns its address. */
 async function listen(credential?: Credential, options: ServerOptions = {}): Promise<string> {
   const secrets = { cert: credential?.certificate, key: credential?.key };
   const server = credential === undefined ? createServer() : createTlsServer({ ...secrets, ...options });
@@ -38,7 +38,7 @@ async function failure(url: string, tls?: TlsOptions): Promise<string> {
   return error.message;
 }
 
-describe('a client that cannot connect says what to do', () => {
+describe('the error of connect() gives advice on a TLS failure', () => {
   const valid = validFor(1);
   it.each([
     ['to TLS without it', async () => failure(`kv://${await listen(node)}`), 'if it speaks TLS, write kvs://'],
@@ -74,7 +74,7 @@ describe('a client that cannot connect says what to do', () => {
   });
 });
 
-it('a client shows its certificate, and trusts only its CA', async () => {
+it('the client presents its certificate to a server that requires one', async () => {
   const address = await listen(node, { ca, requestCert: true, rejectUnauthorized: true });
   const { certificate, key } = client;
   expect(await failure(`kvs://${address}`, { ca, certificate, key })).toContain('answered 418');

@@ -1,4 +1,4 @@
-/** The SDK against real nodes: what one client writes over kv/1, another reads over HTTP, and the reverse. */
+/** The SDK against real nodes: values written over kv/1 can be read over HTTP, and the reverse. */
 import { connect, type KvClient, KvError } from '@kv/client-sdk';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { z } from 'zod';
@@ -21,7 +21,7 @@ const keys = '/v1/keyspaces/default/keys';
 const port = (index: number): number => cluster.ports[index] ?? 0;
 
 describe('scans and batches', () => {
-  it('list over frames what they list over HTTP, and a cursor of the one goes on in the other', async () => {
+  it('a scan lists the same keys over frames and HTTP, and a cursor from the SDK works over HTTP', async () => {
     const values = kv.keyspace<number>();
     const written = Array.from({ length: 25 }, (_, n) => `{listed}${String(n).padStart(2, '0')}`);
     const set = await values.batch(written.map((key, n) => ({ type: 'set', key, value: n }) as const));
@@ -41,7 +41,7 @@ describe('scans and batches', () => {
     expect(read.map((it) => it.ok && it.result.found && it.result.value)).toEqual([...written.keys(), false]);
   });
 
-  it('an untagged prefix gives its keys of every partition, and no others', async () => {
+  it('a scan of a prefix without a hash tag returns the matching keys of all partitions, and no others', async () => {
     const values = kv.keyspace<number>();
     const written = Array.from({ length: 150 }, (_, n) => `member:${n}`);
     const others = ['membes:1', 'nember:1', 'member', 'member9'];
@@ -55,7 +55,7 @@ describe('scans and batches', () => {
     expect(found.sort()).toEqual([...written].sort());
   });
 
-  it('a hash tag with more bytes than one stretch has comes whole, with its values', async () => {
+  it('a scan returns all keys and values of a hash tag that holds 3 MB', async () => {
     const blobs = kv.keyspace<Uint8Array>();
     const written = Array.from({ length: 30 }, (_, n) => `{large}${String(n).padStart(2, '0')}`);
     const valueOf = (n: number): Uint8Array => new Uint8Array(100_000).fill(n);
@@ -69,7 +69,7 @@ describe('scans and batches', () => {
     expect(found).toEqual(written);
   });
 
-  it('a keyspace is scanned whole, keys of bytes among them, each once', async () => {
+  it('a scan of a whole keyspace returns each key once, including binary keys', async () => {
     const values = kv.keyspace<unknown>();
     const binary = Uint8Array.of(0xff, 0xfe);
     await values.set(binary, 'bytes');
@@ -110,7 +110,7 @@ describe('the SDK and HTTP', () => {
     expect([...binary.body]).toEqual([1, 2, 3]);
   });
 
-  it('name a write alike: the version of the one is the ETag of the other', async () => {
+  it('agree on versions: the version in the SDK is the ETag over HTTP', async () => {
     const { version, receipt } = await kv.keyspace().set('named', 1, { w: 3 });
     const get = await send({ port: port(1), path: `${keys}/named` });
     expect(get.headers.etag).toBe(`"${version}"`);
@@ -127,7 +127,7 @@ describe('the SDK and HTTP', () => {
 });
 
 describe('the SDK', () => {
-  it('has every request under way on one connection to a node', async () => {
+  it('multiplexes concurrent requests over one connection per node', async () => {
     const values = kv.keyspace<number>();
     const numbers = Array.from({ length: 200 }, (_, number) => number);
     const timeoutMs = 20_000;
@@ -141,7 +141,7 @@ describe('the SDK', () => {
     });
   });
 
-  it('goes straight to a replica of its key, in a cluster where not every node is one', {
+  it('sends a request directly to a replica of the key, in a cluster with more nodes than replicas', {
     tags: 'thorough',
   }, async () => {
     const wide = await TestCluster.start({ nodes: 4, replicas: 2 });
@@ -158,7 +158,7 @@ describe('the SDK', () => {
       const [before, lossesBefore, wasCalm] = [coordinated(), losses, avoided.size === 0];
       const { receipt } = await client.keyspace().set(`key-${number}`, number, { timeoutMs: 20_000 });
       const names = coordinated().flatMap((count, index) => (count > before[index]! ? [`node-${index + 1}`] : []));
-      // The client goes past a slow replica, and such a hedged write may end during the next one.
+      // The client bypasses a slow replica, and such a hedged write may finish during the next write.
       if (!wasCalm || losses > lossesBefore || names.length > 1) continue;
       expect(receipt.replicas.map((replica) => replica.name)).toContain(names[0]);
       coordinators.add(names[0]!);
@@ -167,7 +167,7 @@ describe('the SDK', () => {
     await wide.close();
   });
 
-  it('checks values with a schema of a library', async () => {
+  it('validates values with a Zod schema', async () => {
     const users = kv.keyspace('default', { schema: z.object({ name: z.string(), age: z.coerce.number<string>() }) });
     await users.set('ada', { name: 'Ada', age: '36' });
     expect(await users.get('ada')).toEqual({ name: 'Ada', age: 36 });
@@ -185,7 +185,7 @@ describe('the SDK', () => {
     });
   });
 
-  it('says who it tried when nobody is there', async () => {
+  it('names the address that it tried when no node answers', async () => {
     const [dead = 0] = await freePorts(1);
     const error: unknown = await connect(`kv://127.0.0.1:${dead}`).catch((reason: unknown) => reason);
     expect(error).toBeInstanceOf(KvError);
@@ -195,7 +195,7 @@ describe('the SDK', () => {
     });
   });
 
-  it('does not take just any HTTP server for a node', async () => {
+  it('rejects an HTTP server that is not a node', async () => {
     const { createServer } = await import('node:http');
     const server = createServer((_incoming, outgoing) => outgoing.end('hello'));
     await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
@@ -206,7 +206,9 @@ describe('the SDK', () => {
     await new Promise((resolve) => server.close(resolve));
   });
 
-  it('goes on through the nodes that are left, and comes back to one that returns', { tags: 'thorough' }, async () => {
+  it('keeps working while a node is down, and writes reach the node again after it restarts', {
+    tags: 'thorough',
+  }, async () => {
     const values = kv.keyspace<number>();
     await values.set('steady', 0);
     await cluster.stopNode(1);
@@ -238,7 +240,7 @@ describe('a keyspace with siblings', () => {
     expect((await theirs!.getSiblings('ada')).siblings.map(({ value }) => value)).toEqual([merged]);
   });
 
-  it('is the same over HTTP: values, versions and contexts', async () => {
+  it('has the same values, versions and contexts in the SDK and over HTTP', async () => {
     const carts = kv.keyspace<string>('carts');
     const path = '/v1/keyspaces/carts/keys/both';
     const { version } = await carts.set('both', 'from the SDK');

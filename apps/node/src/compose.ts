@@ -48,13 +48,13 @@ const faultTickMs = 5000;
 export interface NodeEvents {
   /** The log is open. This comes first: a start may wait long for other founders, or for its storage. */
   logging?(log: ProcessLog): void;
-  /** The start has found no fault so far, and other nodes have not answered it in time. It may wait for them for ever. */
+  /** The start has not failed, but other nodes have not answered in time. The node may wait for them indefinitely. */
   waitsForOthers?(): void;
   /** The port is bound and the member has its identity on disk. */
   listening(): void;
   /** The node serves, and has heard from the members that it can reach. */
   ready(): void;
-  /** A call to the disk has waited for two seconds; or, without a reason, the disk answers again. */
+  /** Called with a reason when a disk call has waited for two seconds, and without one when the disk answers again. */
   diskStalled?(reason: string | undefined): void;
   /** The node must stop. Called at most once. */
   fatal(error: Error): void;
@@ -63,7 +63,7 @@ export interface NodeEvents {
 export interface RunningNode {
   readonly log: Log;
   readonly member: ClusterNode;
-  /** Makes `/readyz` say no. The node serves everything as before. */
+  /** Makes `/readyz` fail. The node still serves all requests. */
   drain(): void;
   /** Stops accepting requests, lets running ones finish for a bounded time, and closes the storage. Idempotent. */
   close(): Promise<void>;
@@ -71,9 +71,9 @@ export interface RunningNode {
 
 /** How long requests under way may take once the node stops. */
 const finishWithinMs = 2000;
-/** How long last answers may take to leave. */
+/** How long the last answers may take to be sent. */
 const flushWithinMs = 250;
-/** Running nodes answer within this time, so that their refusal still counts as a failed start. */
+/** Running nodes answer within this time. `waitsForOthers` fires only afterwards, so a refusal still counts as a failed start. */
 const othersAnswerWithinMs = 2000;
 
 /** @throws ConfigError, StartError, FolderError, ClusterNodeError, StorageError: nothing is left running */
@@ -163,7 +163,7 @@ class Node implements RunningNode {
       faults.tick();
       this.#gate?.closeFormerHolders();
       framePool.clear();
-      // If it fails, it is tried again soon.
+      // A failure is retried on the next tick.
       this.#makeRoom().catch(() => undefined);
     }, faultTickMs).unref();
     const members = () => this.#member?.members ?? origin.members;

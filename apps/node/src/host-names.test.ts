@@ -42,7 +42,7 @@ async function cacheAndHang(address: string): Promise<void> {
   await vi.waitUntil(async () => (await dnsCache.resolve(dns.host)) && dns.waiting.length > 0);
 }
 
-it('a lookup does not count towards the timeout of a request', async () => {
+it('a DNS lookup does not count towards the timeout of an admin request', async () => {
   const port = await listenAs(dns.host);
   const timeout = vi.spyOn(AbortSignal, 'timeout');
   onTestFinished(() => timeout.mockRestore());
@@ -54,18 +54,18 @@ it('a lookup does not count towards the timeout of a request', async () => {
   expect(timeout).toHaveBeenCalledOnce();
 });
 
-it('a signal ends a request that waits for DNS', async () => {
+it('an AbortSignal ends an admin request that waits for DNS', async () => {
   await expect(request(1, { signal: AbortSignal.timeout(1) })).rejects.toThrow('aborted');
 });
 
-it('both try the next address of a name if the first refuses', async () => {
+it('the SDK and the admin client try the next address of a name if the first refuses', async () => {
   const port = await listenAs(dns.host);
   dns.answer('::1', secondLoopback, '127.0.0.1');
   expect(await request(port)).toMatchObject({ status: 418 });
   await expect(connectTo(port)).rejects.toThrow('answered 418');
 });
 
-it('both use the cached address while DNS hangs, and check the certificate against the name', {
+it('the SDK and the admin client use the cached address while DNS hangs, and check the certificate against the name', {
   tags: 'thorough',
 }, async () => {
   const [right, wrong] = [await listenAs(dns.host), await listenAs('127.0.0.1')];
@@ -79,7 +79,7 @@ it('both use the cached address while DNS hangs, and check the certificate again
   expect(dns.waiting).toHaveLength(1);
 });
 
-describe('a name has moved, and DNS is slow', { tags: 'thorough' }, () => {
+describe('when a host name has a new address, and DNS is slow', { tags: 'thorough' }, () => {
   const optionsFor = (port: number) => ({ nodes: [`${dns.host}:${port}`], tls: { ca } });
 
   async function getLazily(port: number): Promise<unknown> {
@@ -108,7 +108,9 @@ describe('a name has moved, and DNS is slow', { tags: 'thorough' }, () => {
   });
 });
 
-it('the SDK leaves a cached address that is silent as soon as DNS has a new one', { tags: 'thorough' }, async () => {
+it('the SDK abandons an unresponsive cached address as soon as DNS returns a new one', {
+  tags: 'thorough',
+}, async () => {
   const port = await listenAs(dns.host);
   const silent = createRawServer();
   onTestFinished(() => void silent.close());

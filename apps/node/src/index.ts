@@ -1,6 +1,6 @@
 /**
- * The deployable node: HTTP API, sockets, files, configuration and lifecycle. `main.ts` is the process; this is what a
- * program needs that runs a node inside itself.
+ * The deployable node: HTTP API, sockets, files, configuration and lifecycle. `main.ts` is the process. This module is
+ * for programs that run a node in their own process.
  * @packageDocumentation
  */
 export { type NodeEvents, type RunningNode, startNode } from './compose.ts';

@@ -26,7 +26,7 @@ import { RawConnection, send } from './testing/raw-http.ts';
 import { TestCertificates } from './testing/test-certificates.ts';
 import { eventually, freePorts, TestCluster } from './testing/test-cluster.ts';
 
-/** A process as a node sees it: takes note of what it is told, and of how it ended. */
+/** A fake `process` that records the node's output, IPC messages, exit codes and signals. */
 class FakeProcess extends EventEmitter {
   readonly argv: string[];
   readonly env: NodeJS.ProcessEnv = {};
@@ -103,14 +103,14 @@ function freshFolder(): string {
 }
 
 describe('a node process', () => {
-  it('tells its starter that it listens and that it is ready, and serves', async () => {
+  it('sends listening and ready to its parent, and serves', async () => {
     const process = start();
     await process.ready();
     expect(process.messages).toEqual([{ type: 'listening' }, { type: 'ready' }]);
     expect((await send({ port: cluster.ports[0] ?? 0, path: '/readyz' })).status).toBe(200);
   });
 
-  it('keeps its data from other users, but neither the folder above it nor that of its log', async () => {
+  it('creates its data folder with mode 0700, and the parent and log folders with the default mode', async () => {
     const [usual, above] = [freshFolder(), freshFolder()];
     mkdirSync(usual);
     const [data, logs] = [join(above, 'data'), join(above, 'data', 'logs')];
@@ -120,7 +120,7 @@ describe('a node process', () => {
     expect(modes).toEqual([modes[0], modes[0], modes[0], 0o700]);
   });
 
-  it('says each time that it is insecure, if it is', async () => {
+  it('warns of --insecure on stderr, in the status, on the front page and in the log', async () => {
     const logFile = join(cluster.folder, 'insecure.log');
     const process = start({ insecure: true, 'log-file': logFile, 'log-level': 'warn' });
     await process.ready();
@@ -131,7 +131,7 @@ describe('a node process', () => {
     await expect.poll(() => readFileSync(logFile, 'utf8')).toContain('"event":"listening-without-authentication"');
   });
 
-  it('warns of a memory budget that the machine does not have', async () => {
+  it('warns if its memory budget exceeds the available memory', async () => {
     const logFile = join(cluster.folder, 'memory.log');
     await start({
       'memory-budget': '1000',
@@ -180,7 +180,7 @@ describe('a node process', () => {
     },
   );
 
-  /** A write that has begun, and whose body has 4 bytes. */
+  /** Starts a write, and returns when the node waits for its body of 4 bytes. */
   async function beginWrite(): Promise<RawConnection> {
     const connection = new RawConnection(cluster.ports[0] ?? 0);
     const head = [
@@ -194,7 +194,7 @@ describe('a node process', () => {
     return connection;
   }
 
-  it('lets a request finish that is under way when it is told to stop, and takes no further one', async () => {
+  it('finishes a running request after SIGTERM, and accepts no new connection', async () => {
     const process = start();
     await process.ready();
     const connection = await beginWrite();
@@ -209,7 +209,7 @@ describe('a node process', () => {
     expect(connection.text).toMatch(/HTTP\/1\.1 204 /);
   });
 
-  it('goes on serving for as long as it drains, and says that it will stop', async () => {
+  it('keeps serving during --drain, while /readyz answers 503', async () => {
     const process = start({ drain: '400ms' });
     await process.ready();
     const ask = async (path: string) => (await send({ port: cluster.ports[0] ?? 0, path })).status;
@@ -222,7 +222,7 @@ describe('a node process', () => {
     expect(performance.now() - startedAt).toBeGreaterThan(390);
   });
 
-  it('says why it does not start while its disk hangs, and then ends by SIGKILL when it is told to stop', async () => {
+  it('reports a hanging disk on /readyz during its start, and kills itself with SIGKILL on SIGTERM', async () => {
     const hangFile = join(cluster.folder, 'hang');
     writeFileSync(hangFile, '');
     const process = start({ 'hang-disk-file': hangFile });
@@ -238,7 +238,7 @@ describe('a node process', () => {
     await process.ended();
   });
 
-  it('as PID 1 with a disk that hangs, ends without a signal, and fails the liveness probe', {
+  it('as PID 1 with a hanging disk, exits by execve instead of SIGKILL, and closes its port', {
     tags: 'thorough',
   }, async () => {
     const [hangFile, logFile] = [join(cluster.folder, 'hang'), join(cluster.folder, 'init.log')];
@@ -257,7 +257,7 @@ describe('a node process', () => {
     await expect.poll(() => readFileSync(logFile, 'utf8')).toContain('"event":"stopped"');
   });
 
-  it('does not wait for a request that never ends', async () => {
+  it('stops after two seconds if a request never ends', async () => {
     const process = start();
     await process.ready();
     await beginWrite();
@@ -267,7 +267,7 @@ describe('a node process', () => {
     expect(performance.now() - startedAt).toBeGreaterThan(1900);
   });
 
-  it('exits at once on a second signal, which is not the one that npm passes on', async () => {
+  it('exits at once on a second signal, but ignores the duplicate that npm forwards', async () => {
     const process = start();
     await process.ready();
     process.emit('SIGINT');
@@ -284,13 +284,13 @@ describe('a node process', () => {
     expect(process.messages).toEqual([]);
   });
 
-  it('ends quietly if nobody reads its help', () => {
+  it('ignores EPIPE while it prints its help', () => {
     const process = new FakeProcess(['--help']).start();
     process.stdout.emit('error', Object.assign(new Error('write EPIPE'), { code: 'EPIPE' }));
     expect([process.errors, process.exits]).toEqual(['', []]);
   });
 
-  it('dies of an unforeseen error in one line', async () => {
+  it('reports an uncaught exception in one line, and exits with 1', async () => {
     const process = start();
     await process.ready();
     process.emit('uncaughtException', new Error('two\n  lines'));
@@ -310,7 +310,7 @@ describe('a node that cannot start', () => {
     return process.errors;
   }
 
-  it('says every fault of its configuration', async () => {
+  it('reports all errors of its configuration', async () => {
     const failure = await failureOf(new FakeProcess(['--data', 'd', '--what']).start());
     expect(failure).toMatch(/--what.*--topology.*--node/);
   });
@@ -362,13 +362,13 @@ describe('a node that cannot start', () => {
     expect(await failureOf(start({ listen: '0.0.0.0:0' }))).toMatch(/will not listen on 0\.0\.0\.0:0: only loopback/);
   });
 
-  it('says which member it should have been', async () => {
+  it('lists the valid names if --node is not in the topology', async () => {
     expect(await failureOf(start({ node: 'node-9' }))).toMatch(
       /--node .*names no node of the topology: there is node-1/,
     );
   });
 
-  it('says what is wrong with the topology file', async () => {
+  it('reports the errors of the topology file', async () => {
     const file = join(cluster.folder, 'broken.json');
     writeFileSync(file, '{"clusterId": 1, "partitions": "many", "members": [{}]}');
     const failure = await failureOf(start({ topology: file }));
@@ -393,8 +393,8 @@ describe('a node that cannot start', () => {
   });
 });
 
-// In processes of their own: what is guarded against is a call that never returns and hears no signal.
-it.skipIf(!existsSync('/proc'))('ends where the system has no place for its folders', () => {
+// Spawns real processes, because the failure would be a call that never returns and ignores signals.
+it.skipIf(!existsSync('/proc'))('a node exits with an error if its data or log folder is under /proc', () => {
   const source = ['--conditions=@kv/source', '--import', 'tsx', fileURLToPath(new URL('./main.ts', import.meta.url))];
   const bundle = process.env['KV_NODE_PROGRAM'];
   for (const place of [{ data: '/proc/nope', create: true as const }, { 'log-file': '/proc/nope/node.log' }]) {
@@ -406,7 +406,7 @@ it.skipIf(!existsSync('/proc'))('ends where the system has no place for its fold
   }
 });
 
-it.skipIf(!existsSync('/dev/full'))('serves though there is no room for its log', async () => {
+it.skipIf(!existsSync('/dev/full'))('a node serves although its log file is on a full device', async () => {
   const process = start({ 'log-file': '/dev/full', 'log-level': 'info' });
   await process.ready();
   expect((await send({ port: cluster.ports[0] ?? 0, path: '/readyz' })).status).toBe(200);
@@ -414,7 +414,7 @@ it.skipIf(!existsSync('/dev/full'))('serves though there is no room for its log'
   expect(await process.ended()).toBe(0);
 });
 
-it('logs one JSON object a line, without keys and values', async () => {
+it('a node logs one JSON object per line, without keys and values', async () => {
   const logFile = join(cluster.folder, 'node.log');
   const process = start({ 'log-file': logFile, 'log-level': 'info' });
   await process.ready();
@@ -494,7 +494,7 @@ describe('a node that healing has removed', () => {
     expect(fourth()?.id).toBe(newId);
   });
 
-  it('takes a further id if the cluster gave its new member up before the first start', {
+  it('derives another id if the cluster removed its new member before the first start', {
     tags: 'thorough',
   }, async () => {
     const healing = await TestCluster.start({ nodes: 4, healAfter: 1 });

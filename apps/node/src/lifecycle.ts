@@ -31,7 +31,7 @@ type Host = Pick<
   NodeJS.Process,
   'argv' | 'env' | 'on' | 'send' | 'exit' | 'kill' | 'pid' | 'stdout' | 'stderr' | 'execPath'
 > & {
-  /** Node has it from 22.15 on. */
+  /** Available since Node 22.15. */
   readonly execve?: ((file: string, args: string[], env: NodeJS.ProcessEnv) => void) | undefined;
 };
 
@@ -128,7 +128,7 @@ class Lifecycle {
     if (threads < advisedThreads) this.#node.log.warn('few-disk-reads', { threads, readsInFlight, advice });
   }
 
-  /** A node with an IPC channel is part of another program, which reports its own start. */
+  /** Notifies systemd. A node with an IPC channel skips this, because its parent reports the start. */
   #started(): void {
     if (this.#hasStarted || this.#host.send !== undefined) return;
     this.#hasStarted = true;
@@ -147,7 +147,7 @@ class Lifecycle {
     if (!this.#stopping) await this.#run(config);
   }
 
-  /** Only a second signal exits at once. The first may come while a node that has left drains, as when Kubernetes scales in. */
+  /** Only a second signal exits at once. The first may arrive during the drain of a node that has left, as when Kubernetes scales in. */
   #signalled(signal: string, drainMs: number | undefined): void {
     if (this.#isSignalled) return this.#exit(1);
     this.#isSignalled = true;

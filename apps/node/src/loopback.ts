@@ -13,7 +13,7 @@ import { WebSocketFront } from './fronts/frames/web-socket-front.ts';
 import { asksForWebSocket } from './network/upgrade.ts';
 
 export interface LoopbackOptions {
-  /** 0 takes a free one. */
+  /** 0 picks a free port. */
   readonly port: number;
   /** The folder of the member's storage. */
   readonly data: string;
@@ -25,7 +25,7 @@ export interface LoopbackOptions {
 export interface LoopbackFront {
   /** `host:port`. */
   readonly address: string;
-  /** Serves frames from now on, for the member that runs now. Connections to an earlier one end. */
+  /** Serves frames for the member that runs now, and ends the connections to an earlier member. */
   follow(): void;
   close(): Promise<void>;
 }

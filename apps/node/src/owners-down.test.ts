@@ -1,5 +1,5 @@
 // @module-tag thorough
-/** No interface calls a stored key absent while its only owner is down, and sloppy writes go on. */
+/** While the only owner of a key is down, no interface reports the key as absent, and sloppy writes still succeed. */
 import { connect, type KvClient } from '@kv/client-sdk';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { send } from './testing/raw-http.ts';
@@ -32,7 +32,7 @@ afterAll(async () => {
   await cluster.close();
 });
 
-it('each read of the SDK fails, and finds a later write', async () => {
+it('every read of the SDK fails with TOO_FEW_REPLICAS, but a later write can be read', async () => {
   const [store, key] = [kv.keyspace('default'), keys[0]!];
   const scan = async () => {
     for await (const _ of store.scan({ prefix: key }));

@@ -1,4 +1,4 @@
-/** A node runs the parts of production, whatever its configuration: nothing of the simulator can get into it. */
+/** A node runs only production code, whatever its configuration: no part of the simulator can get into it. */
 // @module-tag thorough
 import { fileURLToPath } from 'node:url';
 import { ClusterNode } from '@kv/cluster-node';
@@ -12,7 +12,7 @@ const folder = fileURLToPath(new URL('..', import.meta.url));
 afterEach(() => vi.restoreAllMocks());
 
 describe('a node', () => {
-  it('hands its member no strategies: the defaults run', async () => {
+  it('passes no strategies to ClusterNode.open, so the defaults run', async () => {
     const open = vi.spyOn(ClusterNode, 'open');
     const cluster = await TestCluster.start({ nodes: 1 });
     await cluster.close();
@@ -46,7 +46,7 @@ describe('a node', () => {
     expect(options).not.toMatch(/bug|strateg|simul|fault|inject|unsafe|debug|test/i);
   });
 
-  it('contains nothing of the simulator, from its main file down', async () => {
+  it('bundles no module of the simulator from main.ts', async () => {
     const result = await build({
       root: folder,
       configFile: false,

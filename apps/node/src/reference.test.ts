@@ -19,8 +19,8 @@ function cellsOf(line: string): string[] {
     .map((cell) => cell.trim().replaceAll('\\|', '|'));
 }
 
-describe('the reference', () => {
-  it('lists every option as the schema has it', () => {
+describe('docs/reference', () => {
+  it('lists every option exactly as the schema defines it', () => {
     const rows = optionRows().map(({ flag, variable, value, fallback, description }) => [
       `\`${value === undefined ? flag : `${flag} ${value}`}\``,
       `\`${variable}\``,
@@ -30,7 +30,7 @@ describe('the reference', () => {
     expect(tableWith('options.md', ['flag', 'variable', 'default', 'meaning'])).toEqual(rows);
   });
 
-  it('lists every code of a problem under its status', () => {
+  it('lists every problem code under its status', () => {
     const codes = Object.entries(problemTypes);
     const statuses = [...new Set(codes.map(([, { status }]) => status))].sort((a, b) => a - b);
     const rows = statuses.map((status) => {

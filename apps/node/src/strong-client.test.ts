@@ -47,7 +47,7 @@ describe('clients of a strong keyspace', () => {
     expect((await Promise.all(created)).sort()).toEqual([...Array<string>(7).fill('CONFLICT'), 'applied']);
   });
 
-  it('and HTTP see one another: a version of the one is a condition of the other', async () => {
+  it('share versions with HTTP: a version from either side works as a condition on the other', async () => {
     const [client] = clients;
     const values = client!.keyspace('strong');
     const port = cluster.ports[2] ?? 0;
@@ -94,7 +94,7 @@ describe('conditions', () => {
       (error: KvError) => `${error.code} ${error.outcome}`,
     );
 
-  /** Each brings a key that once had the version `stale` into a state, and says whether it has a value then. */
+  /** Each function puts a key into one state. It returns an outdated version, and whether the key now has a value. */
   const states: Record<string, (values: Keyspace, key: string) => Promise<{ stale: string; hasValue: boolean }>> = {
     'never written': async (values) => ({ stale: (await values.set('another', 1)).version, hasValue: false }),
     replaced: async (values, key) => {
@@ -114,7 +114,7 @@ describe('conditions', () => {
     },
   };
 
-  it.each(writes)('are honoured by %s, whatever the key has', async (name, write) => {
+  it.each(writes)('are honoured by %s, in every state of the key', async (name, write) => {
     const values = clients[0]!.keyspace('strong');
     const { version: nothing } = await values.getEntry('nothing');
     const cases = Object.entries(states).flatMap(([state, reach]) =>
@@ -153,7 +153,7 @@ describe('conditions', () => {
     expect(await endOf(dropped)).toBe('NOT_SUPPORTED rejected');
   });
 
-  it.each(Object.keys(states))('let one of all clients win that read a key which was %s', async (state) => {
+  it.each(Object.keys(states))('let exactly one of several clients update a key that was %s', async (state) => {
     const all = clients.map((client) => client.keyspace('strong'));
     await states[state]?.(all[0]!, state);
     const entries = await Promise.all(all.map((values) => values.getEntry(state)));
@@ -163,7 +163,7 @@ describe('conditions', () => {
     expect((await Promise.all(ends)).filter((end) => end === 'done')).toHaveLength(1);
   });
 
-  it('take the version of a deletion, which its entry has too', async () => {
+  it('accept the version of a deletion, which getEntry also returns', async () => {
     const values = clients[0]!.keyspace('strong');
     const { version } = await values.delete('gone');
     expect((await values.getEntry('gone')).version).toBe(version);

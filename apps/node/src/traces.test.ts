@@ -16,7 +16,7 @@ interface OpenTelemetry {
   };
 }
 
-// As the node finds it: by way of another package.
+// Loads the API as the node does, by `createRequire`.
 const { trace } = createRequire(import.meta.url)('@opentelemetry/api') as OpenTelemetry;
 
 interface Recorded {
@@ -24,7 +24,7 @@ interface Recorded {
   readonly kind: number;
   readonly traceId: string;
   readonly spanId: string;
-  /** Span id. */
+  /** The span id of the parent. */
   readonly parent: string | undefined;
   readonly isParentRemote: boolean | undefined;
   readonly state: string | undefined;
@@ -40,7 +40,7 @@ let traceState: SpanContext['traceState'];
 let ids = 0;
 const nextId = (digits: number): string => (ids += 1).toString(16).padStart(digits, '0');
 
-/** Takes the place of the SDK that a program would bring. */
+/** Stands in for the OpenTelemetry SDK that an application would install. */
 function startSpan(name: string, { kind, attributes }: Parameters<Tracer['startSpan']>[1], context?: object) {
   const parent = context && trace.getSpanContext(context);
   const own = {
@@ -87,7 +87,7 @@ afterAll(async () => {
 });
 
 /**
- * Each span below the one that it was begun for, once all are over. Those of the same name and depth are told once: on a busy machine the
+ * Returns the spans as an indented tree, once all have ended. Spans with the same name and depth appear once: on a busy machine the
  * client asks a second node too.
  */
 async function tree(): Promise<string[]> {
@@ -112,7 +112,7 @@ async function spansOfRequest(traceparent: string): Promise<Recorded[]> {
 }
 
 describe('a trace', () => {
-  it('leads from the client through the node that it asks to all replicas', async () => {
+  it('covers the client, the coordinator and all replicas', async () => {
     await kv.keyspace('default').set('a', 1, { w: 3 });
     expect(await tree()).toEqual(['set default', '  put', '    replica-write']);
     expect(spans.filter(({ name }) => name === 'replica-write').length).toBeGreaterThanOrEqual(3);
@@ -124,7 +124,7 @@ describe('a trace', () => {
     expect(await tree()).toEqual(['get default', '  get', '    replica-read']);
   });
 
-  it('leads to the replicas of strong keyspaces, of siblings and of scans too', async () => {
+  it('also reaches the replicas for strong keyspaces, siblings and scans', async () => {
     const leaves = async (): Promise<unknown> => (await tree()).map((line) => line.trim());
     await kv.keyspace('strong').set('a', 1);
     expect(await leaves()).toEqual(expect.arrayContaining(['set strong', 'change', 'accept']));
@@ -136,7 +136,7 @@ describe('a trace', () => {
     expect(await leaves()).toEqual(expect.arrayContaining(['scan default', 'scan', 'replica-scan']));
   });
 
-  it('goes on from the header of an HTTP request', async () => {
+  it('continues from the traceparent header of an HTTP request', async () => {
     const url = `http://127.0.0.1:${cluster.ports[0]}/v1/keyspaces/default/keys/b?w=3`;
     const traceparent = '00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01';
     await fetch(url, { method: 'PUT', body: 'value', headers: { traceparent } });
@@ -145,7 +145,7 @@ describe('a trace', () => {
     expect(own[0]).toMatchObject({ traceId: traceparent.slice(3, 35), parent: traceparent.slice(36, 52) });
   });
 
-  it('keeps its tracestate up to the replicas, whose parents are remote', async () => {
+  it('passes its tracestate on to the replicas, and marks their parents as remote', async () => {
     traceState = { serialize: () => 'ot=th:8,vendor=a b' };
     await kv.keyspace('default').set('a', 1, { w: 3 });
     await tree();
@@ -180,14 +180,14 @@ describe('a trace', () => {
     expect(spansOf(traceparent.slice(3, 35)).map(({ name }) => name)).toContain('GET');
   });
 
-  it('says what went wrong', async () => {
+  it('records the error code of a failed call', async () => {
     await expect(kv.keyspace('strong').set('a', 1, { ifMatch: 'ab' })).rejects.toThrow();
     await expect(withStoppedClock(() => kv.keyspace('none').get('a'))).rejects.toThrow('none');
     await tree();
     expect(spans.find(({ name }) => name === 'get none')).toMatchObject({ failure: 'UNKNOWN_KEYSPACE' });
   });
 
-  it('that nobody records ends at the client', async () => {
+  it('that is not sampled creates no spans in the nodes', async () => {
     flags = 0;
     await kv.keyspace('default').set('a', 2, { w: 3 });
     expect(await tree()).toEqual(['set default']);

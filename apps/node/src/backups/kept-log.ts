@@ -16,11 +16,11 @@ export interface LogSegment {
 }
 
 export interface KeptSegments {
-  /** Milliseconds since 1970 by the clocks and stamps of all members: the segments have every write that was acknowledged before. */
+  /** Milliseconds since 1970, by the clocks and stamps of all members. The segments hold every write acknowledged before this time. */
   readonly nowMs: number;
   /** The oldest first. */
   readonly segments: readonly LogSegment[];
-  /** Absent unless they were asked for, and this node knows them all. */
+  /** Absent unless the caller asked for the keyspace changes, and this node knows all of them. */
   readonly keyspaces?: KeyspaceChanges | undefined;
 }
 
@@ -61,7 +61,7 @@ export class KeptLog {
   }
 
   /**
-   * A segment passes no scheduler: the log must leave a saturated node as fast as its writes arrive.
+   * Bypasses the background scheduler, because the log must leave a saturated node as fast as writes arrive.
    * @throws Problem NOT_FOUND
    */
   async read(id: string, name: string): Promise<FileRead> {

@@ -14,21 +14,21 @@ afterEach(() => {
   rmSync(data, { recursive: true });
 });
 
-it('counts from the latest moment that was reported, also after a restart', async () => {
+it('LastBackup.ageMs counts from the latest recorded time, also after a restart', async () => {
   const backup = new LastBackup(data);
   expect(backup.ageMs).toBeUndefined();
   await Promise.all([backup.record(70_000), backup.record(40_000)]);
   expect([backup.ageMs, new LastBackup(data).ageMs]).toEqual([30_000, 30_000]);
 });
 
-it('grows older although the reported moment is in the future', async () => {
+it('LastBackup.ageMs grows even if the recorded time is in the future', async () => {
   const backup = new LastBackup(data);
   await backup.record(Number.MAX_SAFE_INTEGER);
   vi.setSystemTime(105_000);
   expect(backup.ageMs).toBe(5000);
 });
 
-it('knows no backup if its file is damaged', () => {
+it('LastBackup.ageMs is undefined if the file is corrupted', () => {
   writeFileSync(join(data, 'last-backup'), '\0\0');
   expect(new LastBackup(data).ageMs).toBeUndefined();
 });

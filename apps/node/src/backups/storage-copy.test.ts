@@ -8,9 +8,9 @@ import { StorageCopy } from './storage-copy.ts';
 
 let data: string;
 let copy: StorageCopy;
-/** The storage makes the folder of a copy only after this. */
+/** The fake storage creates the folder of a copy only after this promise resolves. */
 let begun: Promise<unknown>;
-/** The storage finishes a copy only after this. */
+/** The fake storage finishes a copy only after this promise resolves. */
 let flushed: Promise<unknown>;
 /** The steps that wait for the node's scheduler. */
 let scheduled: (() => void)[];
@@ -22,7 +22,7 @@ beforeEach(async () => {
   const make = async (name: string): Promise<number> => {
     await mkdir(join(data, 'checkpoints'), { recursive: true });
     await begun;
-    // As the engine: a second copy of the same name is refused.
+    // Like the engine, this rejects a second copy with the same name.
     await mkdir(join(data, 'checkpoints', name));
     await flushed;
     await writeFile(join(data, 'checkpoints', name, 'run'), 'abc');
@@ -41,7 +41,7 @@ afterEach(async () => {
   await rm(data, { recursive: true });
 });
 
-it('makes one copy for a backup, however often it is asked', async () => {
+it('StorageCopy.make creates only one copy per backup, even if called twice', async () => {
   await copy.hold('one');
   await expect(copy.list('one')).rejects.toMatchObject({ code: 'NOT_FOUND' });
   await Promise.all([copy.make('one'), copy.make('one')]);
@@ -52,7 +52,7 @@ it('makes one copy for a backup, however often it is asked', async () => {
   await expect(copy.list('one')).rejects.toThrow('no copy for backup one');
 });
 
-it('removes a copy that is still being made when it is complete, and lets the next one wait for that before it holds writes', async () => {
+it('StorageCopy.remove deletes an unfinished copy once it is complete, and the next prepare waits for the completion', async () => {
   const folders = () => readdir(join(data, 'checkpoints'));
   let flush = () => {};
   flushed = new Promise<void>((resolve) => (flush = resolve));
@@ -73,7 +73,7 @@ it('removes a copy that is still being made when it is complete, and lets the ne
   expect(await copy.list('two')).toMatchObject({ files: [{ name: 'run' }] });
 });
 
-it('sends a piece of a file only when the scheduler allows it', async () => {
+it('StorageCopy.read sends a piece of a file only when the scheduler allows it', async () => {
   await copy.hold('one');
   await copy.make('one');
   await copy.list('one');
@@ -86,7 +86,7 @@ it('sends a piece of a file only when the scheduler allows it', async () => {
   expect(sent).toHaveBeenCalledWith(Buffer.concat([Buffer.from('abc'), createHash('sha256').update('abc').digest()]));
 });
 
-it('holds writes only once for a backup, and not for another than the prepared one', async () => {
+it('StorageCopy.hold rejects a second call, and a backup other than the prepared one', async () => {
   await copy.prepare('one');
   await expect(copy.hold('two')).rejects.toMatchObject({ code: 'BACKUP_UNDER_WAY' });
   await copy.hold('one');
@@ -94,19 +94,19 @@ it('holds writes only once for a backup, and not for another than the prepared o
   await copy.remove();
 });
 
-it('does not disturb a copy that the storage begins during a removal', async () => {
+it('StorageCopy.remove does not disturb a checkpoint that the storage is about to create', async () => {
   let begin = () => {};
   begun = new Promise<void>((resolve) => (begin = resolve));
   await copy.hold('one');
   await copy.make('one');
   await vi.waitFor(async () => expect(await readdir(data)).toEqual(['checkpoints']));
-  // A second instance removes, so that the first one still has its copy to list.
+  // A second instance calls remove(), so that the first instance can still list its copy.
   await new StorageCopy(data, () => undefined as never).remove();
   begin();
   expect(await copy.list('one')).toMatchObject({ files: [{ name: 'run' }] });
 });
 
-it('keeps the copy as long as somebody asks for it, and refuses another backup until then', async () => {
+it('StorageCopy keeps a copy while requests for it arrive, and rejects another backup until the copy expires', async () => {
   vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
   await copy.hold('one');
   for (let minutes = 0; minutes < 100; minutes += 2) {

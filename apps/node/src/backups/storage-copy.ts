@@ -26,7 +26,7 @@ export interface CopiedFile {
 }
 
 export interface CopiedStorage {
-  /** Number of the last write in it. */
+  /** Sequence number of the last write in the copy. */
   readonly sequence: number;
   readonly files: readonly CopiedFile[];
 }
@@ -34,10 +34,10 @@ export interface CopiedStorage {
 interface Copy {
   readonly id: string;
   readonly expiry: NodeJS.Timeout;
-  /** True once writes were held for it. A second hold would hide that the first one had ended. */
+  /** True once writes were held for this copy. A second hold would hide that the first hold had expired. */
   wasHeld: boolean;
   made: CopyUnderWay | undefined;
-  /** By name. Undefined until it is complete. */
+  /** The files by name. Undefined until the copy is complete. */
   files: ReadonlyMap<string, CopiedFile> | undefined;
   verified?: Promise<string[]>;
   /** Aborts when the copy is removed. */
@@ -57,7 +57,7 @@ export class StorageCopy {
   readonly #folder: string;
   readonly #copies: () => BackupBarrier;
   #current: Copy | undefined;
-  /** The folders that the storage still writes to, each with the promise of its end. */
+  /** The folders that the storage still writes to, each with a promise that resolves when the writing ends. */
   readonly #unfinished = new Map<string, Promise<void>>();
 
   /** @param data folder of the storage @param copies throws a RequestError while there is no member */
@@ -71,7 +71,7 @@ export class StorageCopy {
    * @throws Problem BACKUP_UNDER_WAY
    */
   async prepare(id: string): Promise<void> {
-    // A node without a member refuses before it is reserved.
+    // Throws if the member is not open, before the node is reserved.
     this.#copies();
     if (this.#current !== undefined) {
       throw new Problem(
@@ -79,10 +79,10 @@ export class StorageCopy {
         'another backup is being made. If it was interrupted, this node forgets it within three minutes',
       );
     }
-    // If this fails, the next copy removes the files, or the next start of the node.
+    // If this fails, the next copy or the next start of the node removes the files.
     const expiry = setTimeout(() => void this.remove().catch(() => undefined), keptForMs).unref();
     this.#current = { id, expiry, wasHeld: false, made: undefined, files: undefined, removed: new AbortController() };
-    // The storage makes one checkpoint at a time, and that of a failed try may be unfinished.
+    // The storage makes one checkpoint at a time, and the checkpoint of a failed attempt may be unfinished.
     await Promise.all(this.#unfinished.values());
   }
 
@@ -113,7 +113,7 @@ export class StorageCopy {
     const made = this.#copies().make(name);
     const ended = (): void => {
       this.#unfinished.delete(name);
-      // If this fails, the next removal finds the files, or the next start of the node.
+      // If this fails, the next removal or the next start of the node deletes the files.
       if (this.#current !== copy) this.#removeFolders().catch(() => undefined);
     };
     this.#unfinished.set(name, made.complete.then(ended, ended));
@@ -139,7 +139,7 @@ export class StorageCopy {
   async verify(id: string, skip: readonly string[] = [], bytesPerSecond?: number): Promise<string[] | undefined> {
     await this.list(id);
     const copy = this.#copyOf(id);
-    // A slow verification would go on for hours after its backup, and keep old files and the next backup waiting.
+    // Abort a throttled verification with its backup. Otherwise it would pin old files and delay the next backup for hours.
     const slow = bytesPerSecond === undefined ? undefined : { bytesPerSecond, ended: copy.removed.signal };
     copy.verified ??= this.#copies().verify(new Set(skip), slow);
     return Promise.race([copy.verified, pause(answerWithinMs, undefined, { ref: false })]);
@@ -203,7 +203,7 @@ export class StorageCopy {
 
 /** `rm` alone would queue a call for each file at once, ahead of the reads and syncs of clients. */
 async function removeFolder(path: string): Promise<void> {
-  // `rm` gets whatever `unlink` could not remove, and reports the error.
+  // Errors of `unlink` are ignored: `rm` retries the remaining entries, and reports its own error.
   await inBatches(await readdir(path).catch(() => []), (name) => unlink(join(path, name)).catch(() => undefined));
   await rm(path, { recursive: true, force: true });
 }

@@ -1,4 +1,7 @@
-/** The limits of the cgroups above that of this process. `process.constrainedMemory` sees only the process's own, and Node 20 no quota of CPU time. */
+/**
+ * Reads the limits of this process's cgroup and its ancestors. `process.constrainedMemory` ignores ancestors, and Node 20 ignores CPU
+ * quotas.
+ */
 import fs from 'node:fs';
 import { dirname, join } from 'node:path';
 

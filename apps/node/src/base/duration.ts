@@ -10,7 +10,7 @@ export function parseDuration(text: string): number {
   return Number(number) * (unitMs[unit] ?? Number.NaN);
 }
 
-/** True for a bare number other than 0. Its author may mean seconds or minutes. */
+/** True for a bare number other than 0. The user may have meant seconds or minutes. */
 export function lacksUnit(text: string): boolean {
   return /^0*[1-9]\d*$/.test(text);
 }

@@ -12,7 +12,7 @@ export function measureProcess(): NonNullable<ActivityReport['process']> {
   };
 }
 
-/** The cores that the nodes of this machine can use. Undefined in a pod of Kubernetes, which has a host name of its own and one node. */
+/** The cores that the nodes of this machine can use. Undefined in a Kubernetes pod, which has its own host name and only one node. */
 export function usableCores(): number | undefined {
   if (process.env['KUBERNETES_SERVICE_HOST']) return undefined;
   return Math.max(1, Math.floor(Math.min(os.availableParallelism(), inheritedCoreLimit())));

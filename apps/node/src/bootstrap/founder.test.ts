@@ -77,7 +77,7 @@ async function founded(count: number): Promise<Servers> {
 }
 
 describe('founders with empty folders', () => {
-  it('agree on one founding id, whenever they are killed', async () => {
+  it('agree on one founding id, even if they are killed and restarted at any point', async () => {
     const step = fc.record({ at: fc.nat(2), restarts: fc.boolean(), turns: fc.nat(6) });
     await fc.assert(
       fc.asyncProperty(fc.array(step, { maxLength: 30, size: 'max' }), async (steps) => {
@@ -96,11 +96,11 @@ describe('founders with empty folders', () => {
     );
   });
 
-  it('found at once if there is only one', async () => {
+  it('found the cluster at once if there is only one founder', async () => {
     expect((await founded(1)).outcomes).toEqual(['id-2']);
   });
 
-  it('draw another id after all folders were emptied', async () => {
+  it('draw a new founding id after all folders were emptied', async () => {
     const servers = await founded(3);
     const [before] = servers.outcomes;
     servers.empty(0, 1, 2);
@@ -110,7 +110,7 @@ describe('founders with empty folders', () => {
     expect(servers.outcomes[0]).not.toBe(before);
   });
 
-  it.each([0, 1, 2])('wait for founder %i, and refuse to start if it has its data', async (kept) => {
+  it.each([0, 1, 2])('wait for founder %i, and refuse to start if that founder still has its data', async (kept) => {
     const servers = await founded(3);
     const emptied = [0, 1, 2].filter((at) => at !== kept);
     servers.running[kept] = undefined;
@@ -124,7 +124,7 @@ describe('founders with empty folders', () => {
   });
 });
 
-describe('a founder that has taken writes, and meets a node of another founding', () => {
+describe('Founder.meet, when a restarted founder meets a node with another founding id', () => {
   const [ours, theirs] = ['00000000-0000-4000-8000-000000000001', '00000000-0000-4000-8000-000000000002'];
 
   it.each([
@@ -134,7 +134,7 @@ describe('a founder that has taken writes, and meets a node of another founding'
     { stops: false, when: 'its cluster has grown and shrunk', founders: 1, members: ['a'], former: ['b'] },
     { stops: false, when: 'the node is a founder too', founders: 2, members: ['a', 'caller'] },
     { stops: false, when: 'it drew no founding id', founders: 0, members: ['a'] },
-  ])('stops: $stops, if $when', async ({ stops, founders, members, former = [] }) => {
+  ])('stops the founder: $stops, if $when', async ({ stops, founders, members, former = [] }) => {
     const record = founders === 0 ? {} : { founding: ours, tickets: members.slice(0, founders) };
     const founder = new Founder(record, { store: () => Promise.resolve() } as unknown as FounderPorts);
     const topology = {

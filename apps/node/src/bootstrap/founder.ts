@@ -35,7 +35,7 @@ export class Founder {
     this.#ports = ports;
   }
 
-  /** The other founders get this as the answer. It is always durable. */
+  /** The record that this founder sends to the other founders. It is always on disk already. */
   get record(): FoundingRecord {
     return this.#record;
   }
@@ -82,13 +82,13 @@ export class Founder {
     }
   }
 
-  /** Gives up the ticket. Call it once the member has its identity on disk: from then on a folder without one is a loss. */
+  /** Discards the ticket. Call it once the member's identity is on disk: from then on, a missing identity means data loss. */
   async started(): Promise<void> {
     const { ticket, ...rest } = this.#record;
     if (ticket !== undefined) await this.#store(rest);
   }
 
-  /** Stores the founding id that a member that joined has learned from another member. */
+  /** Stores the founding id that a joined member has learned from another member. */
   learned(founding: string): Promise<void> {
     return this.#store({ ...this.#record, founding });
   }

@@ -37,7 +37,7 @@ async function started(config: Config): Promise<RunningNode> {
 const urlOf = (port: number | string, key: string): string =>
   `http://127.0.0.1:${port}/v1/keyspaces/default/keys/${key}`;
 
-it('a cluster refuses founders and new servers of releases before 0.10.0, and does not list them', async () => {
+it('a cluster rejects founders and joining nodes that run a release before 0.10.0, and does not add them', async () => {
   cluster = await TestCluster.start({ nodes: 1 });
   const address = `127.0.0.1:${cluster.ports[0]}`;
   const refusal = { status: 409, body: { code: 'MEMBERS_TOO_OLD' } };
@@ -78,13 +78,13 @@ it.each([
 });
 
 describe('a node that joins', () => {
-  it('learns how to extend a keyspace to its new data centre', async () => {
+  it('gets advice on how to extend a keyspace to its new data centre', async () => {
     cluster = await TestCluster.start();
     const { advice } = await joinCluster(`127.0.0.1:${cluster.ports[0]}`, configOf('new', { dataCentre: 'paris' }));
     expect(advice).toEqual([expect.stringContaining('kv keyspace change default --replicas first=3,paris=3')]);
   });
 
-  it('needs the address of a member and a folder, takes over its part, starts again by the same command, and leaves', async () => {
+  it('needs only a member address and a folder, receives its replicas, restarts with the same options, and can leave', async () => {
     cluster = await TestCluster.start();
     const [port = 0] = cluster.ports;
     for (let key = 0; key < 30; key += 1) {
@@ -111,7 +111,7 @@ describe('a node that joins', () => {
     expect(ended).toMatchObject({ code: 'LEFT' });
   });
 
-  it('joins a cluster with certificates as the member that its own one names, if one of those it knows answers', async () => {
+  it('joins a TLS cluster under the member id in its certificate, if any of the listed addresses answers', async () => {
     const certificates = await TestCertificates.create();
     cluster = await TestCluster.start({ certificates });
     const id = '99999999-9999-4999-8999-999999999999';
@@ -127,7 +127,7 @@ describe('a node that joins', () => {
     await expect(startNode(plain, {} as never)).rejects.toThrow('speaks TLS only');
   });
 
-  it('takes the place of one that is gone, with its name and all that it had', async () => {
+  it('replaces a stopped node, and takes over its name and data', async () => {
     cluster = await TestCluster.start();
     const [port = 0] = cluster.ports;
     for (let key = 0; key < 30; key += 1) {
@@ -141,7 +141,7 @@ describe('a node that joins', () => {
     expect(await remove('?accept-data-loss=perhaps')).toBe('INVALID_PARAMETER');
     expect(await remove('?force=true')).toBe('UNKNOWN_PARAMETER');
     const heir = configOf('heir', { replace: 'node-2' });
-    // Each reading of the clock uses up the time to join.
+    // Each call of now() advances the clock past the join timeout.
     let nowMs = 0;
     const hurried = { now: () => (nowMs += 60_000) };
     await expect(joinCluster(heir.join!, heir, undefined, hurried)).rejects.toThrow('node-2 answers');
@@ -155,7 +155,7 @@ describe('a node that joins', () => {
     for (let key = 0; key < 30; key += 1) expect(await (await fetch(urlOf(port, `${key}`))).text()).toBe(`${key}`);
   });
 
-  it('learns why the cluster refuses it', async () => {
+  it('reports why the cluster refuses the join', async () => {
     cluster = await TestCluster.start({ nodes: 1 });
     await expect(startNode(configOf('named', { node: 'node-1' }), {} as never)).rejects.toMatchObject({
       code: 'CANNOT_JOIN',
@@ -167,7 +167,7 @@ describe('a node that joins', () => {
     await expect(startNode(far, {} as never)).rejects.toThrow('choose another address than 192.0.2.1:7400');
   });
 
-  it('is not taken in with the folder of another node, and with another address if it could not start at the first', async () => {
+  it('is rejected on the folder of another node, and can retry with another address if the first one was taken', async () => {
     cluster = await TestCluster.start({ nodes: 1 });
     const { state } = cluster.node(0).member.topology;
     const { data } = cluster.config(0);
@@ -182,7 +182,7 @@ describe('a node that joins', () => {
     await eventually(() => cluster.node(0).member.status().members[1]?.state === 'alive');
   });
 
-  it('chooses another port if another node has got the one that it chose when it first asked', async () => {
+  it('chooses another port if another node has taken the port in its join.json', async () => {
     cluster = await TestCluster.start({ nodes: 1 });
     const config = configOf('late');
     const id = '99999999-9999-4999-8999-999999999999';
@@ -193,7 +193,7 @@ describe('a node that joins', () => {
     expect(late.member.topology.state.members).toHaveLength(2);
   });
 
-  it('asks again, under the same id, until the cluster can agree', async () => {
+  it('retries under the same id while the cluster answers 503', async () => {
     cluster = await TestCluster.start({ nodes: 1 });
     const [port = 0] = await freePorts(1);
     const asked: string[] = [];
@@ -212,7 +212,7 @@ describe('a node that joins', () => {
   it.each([
     [[503, 409], 'answer 2'],
     [[503], 'answer 1'],
-  ])('asks both members, however slow the first one is, and tells the last answer: %j', async (statuses, message) => {
+  ])('asks both members even after the timeout, and reports the last answer: %j', async (statuses, message) => {
     cluster = await TestCluster.start({ nodes: 1 });
     // This node runs in the same process, whose clock the test changes.
     await cluster.stopNode(0);
@@ -220,7 +220,7 @@ describe('a node that joins', () => {
     const ports = await freePorts(2);
     const servers = statuses.map((status, index) =>
       createServer((_, response) => {
-        // The time to join is over after this answer.
+        // Moves the clock past the join timeout.
         vi.spyOn(performance, 'now').mockImplementation(() => now() + 60_000);
         response.writeHead(status, { 'content-type': 'application/json' });
         response.end(JSON.stringify({ detail: `answer ${index + 1}` }));

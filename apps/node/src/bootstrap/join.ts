@@ -42,7 +42,7 @@ export interface Joined {
   readonly topology: TopologyState;
   readonly self: TopologyMember;
   readonly create: boolean;
-  /** The cluster's messages for the operator from the join. It is empty at later starts. */
+  /** The cluster's advice for the operator, received at the join. Empty at later starts. */
   readonly advice: readonly string[];
   /** To be called once the node has its identity on disk. */
   readonly started: () => Promise<void>;
@@ -60,7 +60,7 @@ const problemSchema = z.object({ detail: z.string(), code: z.string().optional()
 /** How long a cluster may take to agree, to have a majority again, or to declare a stopped member down. */
 const timeoutMs = 30_000;
 const pauseMs = 500;
-/** The number of ports after the member's port that are tried. */
+/** How many ports after the member's port are tried. */
 const maxPorts = 100;
 
 /**
@@ -85,7 +85,7 @@ export async function joinCluster(
   if (kept === undefined && existsSync(joinPath(data, 'identity.json'))) {
     throw new StartError('CANNOT_JOIN', `${data} is the directory of another node: name a new one with --data`);
   }
-  // Until the node has started once, it chooses its port anew: another node may listen there, or this node cannot.
+  // Until its first start the node picks its port again on each attempt: another node may have taken it, or listening may have failed.
   if (kept === undefined || (!kept.hasStarted && given !== kept.address)) {
     const address = given ?? (await freeAddressAfter(members[0] ?? ''));
     kept = {
@@ -126,7 +126,7 @@ export function isRefusedAsFormer(error: unknown): boolean {
   return error instanceof StartError && z.object({ code: z.literal('MEMBER_LEFT') }).safeParse(error.cause).success;
 }
 
-/** A node can listen there, but other machines cannot reach it by this address. */
+/** True for a wildcard address. A node can listen on it, but other machines cannot connect to it. */
 function isEveryInterface(address: string): boolean {
   return ['0.0.0.0', '::'].includes(splitAddress(address).host);
 }
@@ -170,7 +170,7 @@ async function askToJoin(members: readonly string[], { id, files, asked }: JoinR
         cert: readPem(files.certificate),
         key: readPem(files.key),
       };
-      // A cluster of an older release would list this server, and could then never hear it.
+      // Check releases first: an older cluster would add this server, and could then never exchange frames with it.
       const versions = await requestJson(at, { method: 'GET', path: versionsPath, tls });
       if (versions.status === 404) throw new StartError('CANNOT_JOIN', describeOlderNode(at));
       const verdict = versions.status === 200 ? judgeVersions(at, versions.body) : undefined;
@@ -186,7 +186,7 @@ async function askToJoin(members: readonly string[], { id, files, asked }: JoinR
       }
     } catch (error) {
       if (error instanceof StartError) throw error;
-      // The answer of another member explains more than a failed connection, so it stays.
+      // Keep an earlier answer of another member, because it explains more than a failed connection.
       if (files !== undefined && why.startsWith(silence)) why = `${silence} (${(error as Error).message})`;
     }
     // Each member is asked at least once: a request to a machine that is switched off takes ten seconds.

@@ -1,4 +1,4 @@
-/** Tells the operator how a server comes back whose data folder is lost. */
+/** Tells the operator how to bring back a server whose data folder is lost. */
 import { ClusterNodeError } from '@kv/cluster-node';
 
 const signsOfLoss: readonly string[] = ['IDENTITY_MISSING', 'STORAGE_MISSING', 'GENERATION_BEHIND'];

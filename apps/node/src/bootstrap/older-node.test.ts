@@ -6,7 +6,7 @@ it.each([
   [{ state: 'silent' }, 'unknown'],
   [{ state: 'down' }, 'supported'],
   [{ state: 'reported', version: '0.9.0' }, 'too-old'],
-])('judgeVersions calls a cluster with the node %j %s', (other, type) => {
+])('judgeVersions judges a cluster with the node %j as %s', (other, type) => {
   const members = [
     { name: 'a', state: 'reported', version: '0.10.0' },
     { name: 'b', ...other },

@@ -1,4 +1,4 @@
-/** Keeps a server from joining or bootstrapping a cluster whose nodes it could never hear, because one side is too old. */
+/** Keeps a server from joining or bootstrapping a cluster whose nodes it could not talk to, because one side is too old. */
 import { RequestError } from '@kv/cluster-node';
 import { describeOlderNode, needsDivision } from '@kv/cluster-node/internal';
 import { oldestRelease } from '@kv/wire/internal';
@@ -55,7 +55,7 @@ export function joinsBeside(
   instead?: string,
 ): boolean {
   const { members = [] } = statusSchema.safeParse(status).data ?? {};
-  // A server that asks again is a member already, and the cluster explains an address that is taken.
+  // A server that retries is already a member. If the address is taken, the cluster's own error says so.
   if (members.some(({ id, name, address }) => id === joiner.id || (address === joiner.address && name !== instead)))
     return false;
   return needsDivision(

@@ -27,7 +27,7 @@ interface FounderOptions {
 /** @throws StartError FOLDER_UNAVAILABLE */
 export function openFounder({ data, clusterId, create, tls, log }: FounderOptions): Founder {
   const stored = readFounding(data);
-  // A member that starts, or has started, with `--create` is founded, and has no use for its ticket.
+  // A member that starts, or has started, with `--create` skips the founding rounds, so it needs no ticket.
   const isFounded = stored.founding === undefined && (create || existsSync(join(data, 'identity.json')));
   return new Founder(isFounded ? {} : stored, {
     store: (record) => writeFounding(data, record),

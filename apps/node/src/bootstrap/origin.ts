@@ -16,9 +16,9 @@ export interface Origin {
   readonly topology: TopologyConfig | TopologyState;
   /** True if the node may start without an identity, and without asking the other founders. */
   readonly create: boolean;
-  /** The founding id if the folder has stored none. Undefined for a member that joined and was not told any. */
+  /** The founding id to use if the folder stores none. Undefined for a member that joined. */
   readonly founding: string | undefined;
-  /** The cluster's messages for the operator from the join. */
+  /** The cluster's advice for the operator, received at the join. */
   readonly advice?: readonly string[];
   readonly started: () => Promise<void>;
 }
@@ -33,13 +33,15 @@ export async function originOf(config: Config): Promise<Origin> {
     return originOfJoined(await joinAgain(rejoin, config));
   } catch (error) {
     if (!isRefusedAsFormer(error)) throw error;
-    // The cluster admitted the new member, and gave it up before its first start.
+    // The cluster admitted the new member, but removed it again before its first start.
     await noteRemoval(config.data, { ...rejoin, formerly: successorOf(rejoin.formerly) });
     return originOf(config);
   }
 }
 
-/** The cluster knows the former name, and gives another one if it is taken. An earlier `--replace` has long been carried out. */
+/**
+ * Omits the name, because the cluster reuses the former name if it is free, and omits `--replace`, which applied only to the first join.
+ */
 function joinAgain({ formerly, address: last, members }: Rejoin, config: Config): Promise<Joined> {
   const address = config.join === undefined ? originInFile(config).self.address : config.address;
   const at = new Set([...members, ...(config.join?.split(',') ?? [])]);

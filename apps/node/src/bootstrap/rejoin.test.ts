@@ -7,7 +7,7 @@ import { prepareRejoin, prepareRemovedFolders } from './rejoin.ts';
 
 const formerly = '01234567-89ab-cdef-0123-456789abcdef';
 
-it('finishes a move that release 0.4.0 began, and never sets the files of the new member aside', async () => {
+it('prepareRejoin finishes a move that release 0.4.0 began, and never sets the files of the new member aside', async () => {
   const data = mkdtempSync(join(tmpdir(), 'kv-rejoin-'));
   onTestFinished(() => rmSync(data, { recursive: true }));
   const aside = `removed-${formerly}`;
@@ -23,7 +23,7 @@ it('finishes a move that release 0.4.0 began, and never sets the files of the ne
   expect(readdirSync(join(data, aside)).sort()).toEqual(['0000000001.run', 'identity.json']);
 });
 
-it('deletes a removed folder with its subdirectories, and finishes a deletion that was interrupted', async () => {
+it('prepareRemovedFolders finishes an interrupted deletion, and delete() removes a folder with its subdirectories', async () => {
   const data = mkdtempSync(join(tmpdir(), 'kv-rejoin-'));
   onTestFinished(() => rmSync(data, { recursive: true }));
   for (const name of [`removed-${formerly}`, `removed-${successorOf(formerly)}.deleting`]) {
@@ -37,6 +37,6 @@ it('deletes a removed folder with its subdirectories, and finishes a deletion th
   expect(readdirSync(data)).toEqual([]);
 });
 
-it('derives the same new id as release 0.4.0', () => {
+it('successorOf derives the same new id as release 0.4.0', () => {
   expect(successorOf(formerly)).toBe('2d7c897a-4d60-787d-b552-8ed91a68eb5b');
 });

@@ -1,4 +1,4 @@
-/** Lets the cluster choose how many members it has. Without the option it only says how many it would choose. */
+/** Lets the cluster choose its number of members. Without `--autoscale` the number is only a recommendation. */
 import { performance } from 'node:perf_hooks';
 import { Autoscaler } from '@kv/autoscaler';
 import type { ScalingPorts } from '@kv/cluster-node';

@@ -37,8 +37,8 @@ function fileWith(name: string, content: string): string {
   return path;
 }
 
-describe('the configuration', () => {
-  it('is read from files as editors and PowerShell save them', () => {
+describe('readConfig', () => {
+  it('reads files in UTF-16 with CRLF, as PowerShell saves them', () => {
     const saved = (name: string, text: string): string => {
       const path = join(folder, name);
       writeFileSync(path, Buffer.from(`\ufeff${text}`, 'utf16le'));
@@ -52,7 +52,7 @@ describe('the configuration', () => {
     expect(readTopologyFile(sixteen)).toMatchObject({ topology: { members } });
   });
 
-  it('names the encoding of a file that it cannot read for certain', () => {
+  it('rejects a file that is not UTF-8, and says so', () => {
     const latin = join(folder, 'latin1.json');
     writeFileSync(latin, Buffer.from('{"rack": "Zürich"}', 'latin1'));
     expect(faultsOf(['--topology', latin, '--node', 'n', '--data', 'd'])[0]).toMatch(
@@ -124,7 +124,7 @@ describe('the configuration', () => {
     expect(warnings).toEqual(['--data is given twice, and only the last value counts']);
   });
 
-  it('prefers flags to variables, and those to the file', () => {
+  it('prefers flags to variables, and variables to the file', () => {
     const file = fileWith(
       'all.yaml',
       `node: node-1\ndata: from-file\nlogFile: from-file\ntopology: ${topology}\nlogLevel: warn\n`,
@@ -139,7 +139,7 @@ describe('the configuration', () => {
     });
   });
 
-  it('finds files beside the configuration file, and others where the node is started', () => {
+  it('expands the configDir variable in a file, and leaves other relative paths unchanged', () => {
     const file = fileWith('beside.yaml', 'topology: ${configDir}/topology.json\nnode: node-1\ndata: data\n');
     expect(readConfig(['--config', file], {})).toMatchObject({ topology, data: 'data' });
   });
@@ -171,7 +171,7 @@ describe('the configuration', () => {
     expect(readConfig([], environment)).toMatchObject({ create: true, allowAddress: ['10.0.0.1'] });
   });
 
-  it('tells every fault at once, whichever way it came', () => {
+  it('reports the errors of flags, variables and the file together', () => {
     const file = fileWith('wrong.yaml', 'logLevel: loud\nunknownThing: 1\n');
     const faults = faultsOf(['--config', file, '--frobnicate', '--data'], { KV_CREATE: 'perhaps' });
     expect(faults).toEqual([
@@ -186,7 +186,7 @@ describe('the configuration', () => {
     ]);
   });
 
-  it('tells with them what is wrong with the forms of addresses and with the topology', () => {
+  it('reports malformed addresses and an unreadable topology together with the other errors', () => {
     const args = ['--topology', '/no/such/file', '--node', 'node-1', '--listen', 'somewhere', '--log-level', 'loud'];
     expect(faultsOf([...args, '--allow-address', '10.0.0.0/8,10.0.0.0/33,example'])).toEqual([
       expect.stringMatching(
@@ -220,7 +220,7 @@ describe('the configuration', () => {
     expect(faultsOf([...needed, '--config', file])).toEqual([`${line.split(':')[0]} in ${file} ${fault}`]);
   });
 
-  it('never calls an option missing that has a value, and passes on no message of the schema library', () => {
+  it('never reports an option with a value as missing, and never shows a message of Zod', () => {
     for (const key of Object.keys(configSchema.shape)) {
       for (const value of [7.5, true, null, [7], { a: 1 }, '?']) {
         const faults = faultsOf(['--config', fileWith('kind.json', JSON.stringify({ [key]: value }))]);
@@ -229,7 +229,7 @@ describe('the configuration', () => {
     }
   });
 
-  it('tells how a file spells the name of a flag or variable', () => {
+  it('suggests the right key if a file uses the name of a flag or variable', () => {
     expect(faultsOf([...needed, '--config', fileWith('names.yaml', 'log-level: info\nKV_DATA: d')])).toEqual([
       'there is no option log-level: in a file, write logLevel',
       'there is no option KV_DATA: in a file, write data',
@@ -240,7 +240,7 @@ describe('the configuration', () => {
     expect(readConfig(needed, { KV_LOG_LEVEL: 'DEBUG' })).toMatchObject({ logLevel: 'debug' });
   });
 
-  it('tells every fault of the topology file, of its form or of its sense', () => {
+  it('reports all schema errors, or all semantic errors, of the topology file', () => {
     const shapeless = fileWith('shapeless.json', '{"clusterId":1,"partitions":"many","members":[]}');
     const form = faultsOf(['--topology', shapeless, '--node', 'node-1', '--data', 'd']).join('\n');
     for (const fault of ['clusterId', 'partitions', 'keyspaces']) expect(form).toContain(`${shapeless}: ${fault}`);
@@ -254,7 +254,7 @@ describe('the configuration', () => {
     }
   });
 
-  it('tells that the topology has no such member, whatever else is wrong', () => {
+  it('reports an unknown node name together with the other errors', () => {
     expect(faultsOf(['--topology', topology, '--node', 'node-9', '--listen', 'x'])).toEqual([
       '--data (KV_DATA) is required',
       '--listen (KV_LISTEN) must have the form host:port or [host]:port, got "x"',
@@ -270,20 +270,20 @@ describe('the configuration', () => {
     expect(faultsOf([...needed, '--config', fileWith('bad.yaml', 'a: [1\n')])[0]).toMatch(/^cannot read .*bad.yaml/);
   });
 
-  it('takes no flag as the value of another, unless it follows an equals sign', () => {
+  it('does not take a flag as the value of another flag, unless it follows an equals sign', () => {
     expect(faultsOf([...needed, '--log-file', '--create'])).toEqual(['--log-file needs a value']);
     const args = [...needed, '--log-file=--create', '--insecure=false'];
     expect(readConfig(args, {})).toMatchObject({ logFile: '--create', create: false, insecure: false });
   });
 
-  it('refuses positional arguments and an empty text', () => {
+  it('rejects positional arguments and an empty value', () => {
     expect(faultsOf([...needed, 'start'])).toEqual(['there is no option "start"']);
     expect(faultsOf(['--topology=', '--node', 'node-1', '--data', 'd'])).toEqual([
       '--topology (KV_TOPOLOGY) must not be empty, got ""',
     ]);
   });
 
-  it('takes the address of a member in place of a topology and a name, and not beside a topology', () => {
+  it('accepts --join instead of --topology and --node, but not together with --topology', () => {
     expect(readConfig(['--join', '127.0.0.1:7400', '--data', 'd4'], {})).toMatchObject({ join: '127.0.0.1:7400' });
     const both = ['--join', '127.0.0.1:7400', '--data', 'd4', '--topology', topology];
     expect(faultsOf(both)).toEqual(['--join (KV_JOIN) goes without a topology']);
@@ -293,7 +293,7 @@ describe('the configuration', () => {
     ]);
   });
 
-  it('takes a weight as a number, or as that of the disk', () => {
+  it('accepts a number or "disk" as --weight', () => {
     expect(readConfig([...needed, '--weight', '2.5'], {})).toMatchObject({ weight: 2.5 });
     expect(readConfig(needed, { KV_WEIGHT: 'disk' })).toMatchObject({ weight: 'disk' });
     expect(faultsOf([...needed, '--weight', 'heavy'])).toEqual([
@@ -301,11 +301,11 @@ describe('the configuration', () => {
     ]);
   });
 
-  it('asks for help before anything else is looked at', () => {
+  it('returns "help" for --help, even beside invalid flags', () => {
     expect(readConfig(['--nonsense', '--help'], {})).toBe('help');
   });
 
-  it('prints every option with its variable and its default', () => {
+  it('helpText lists every option with its variable and its default', () => {
     const help = helpText();
     for (const { flag, variable } of optionRows()) {
       expect(help).toContain(flag);
@@ -314,7 +314,7 @@ describe('the configuration', () => {
     expect(help).toContain('(default info)');
   });
 
-  it('has no option that could change how the cluster decides', () => {
+  it('has exactly these options, none of which changes how the cluster decides', () => {
     expect(Object.keys(configSchema.shape).sort()).toEqual([
       'acceptDataLoss',
       'address',

@@ -280,7 +280,7 @@ export class ConfigError extends Error {
 export interface OptionRow {
   readonly flag: string;
   readonly variable: string;
-  /** Name of its value, absent for a switch. */
+  /** Placeholder for the value, such as `FILE`. Undefined for a switch. */
   readonly value: string | undefined;
   /** The default value. Absent for switches, lists and required options. */
   readonly fallback: string | undefined;
@@ -314,7 +314,7 @@ export function helpText(): string {
 }
 
 /**
- * @param warn is told of each flag that overrides an earlier one
+ * @param warn is called for each flag that overrides an earlier one
  * @returns `'help'` when help was asked for
  * @throws ConfigError naming every fault
  */
@@ -343,7 +343,7 @@ export function readConfig(args: readonly string[], environment: NodeJS.ProcessE
   const checked = configSchema.safeParse(given, { reportInput: true });
   for (const issue of checked.error?.issues ?? []) {
     const key = String(issue.path[0]);
-    // An issue of a list is about one item. Any other issue may have the converted value, which the user did not write.
+    // An issue in a list names one item. Other issues may carry the converted value, so show the value that the user wrote.
     const value = issue.path.length > 1 ? issue.input : given[key];
     if (issue.code === 'unrecognized_keys') faults.push(...issue.keys.map(describeUnknown));
     else if (!ofWrongKind.has(key)) faults.push(`${nameOf(key)} ${withValue(issue.message, value)}`);
@@ -392,7 +392,7 @@ function readFile(path: string | undefined, faults: string[]): Record<string, un
   return {};
 }
 
-/** People write the name of a flag or a variable into the file. */
+/** Suggests the right key, because users often write the name of a flag or a variable into the file. */
 function describeUnknown(name: string): string {
   const letters = name.toLowerCase().replaceAll(/^kv_|[-_]/g, '');
   const meant = Object.keys(configSchema.shape).find((key) => key.toLowerCase() === letters);

@@ -3,7 +3,7 @@ import type { z } from 'zod';
 
 const maxShownLength = 100;
 
-/** Adds the value to a message that says what it must be. Other messages are about a missing option, a file or a combination. */
+/** Appends the value to a message that begins with "must". Other messages are about a missing option, a file or a combination. */
 export function withValue(message: string, value: unknown): string {
   if (value === undefined || !message.startsWith('must ')) return message;
   const shown = typeof value === 'number' ? String(value) : JSON.stringify(value);

@@ -2,7 +2,7 @@
 import { parseArgs } from 'node:util';
 
 export interface FlagOption {
-  /** Its name in the configuration. */
+  /** The option's key in the configuration. */
   readonly key: string;
   readonly type: 'boolean' | 'string';
   /** True if a repeated flag adds a value. Otherwise the last value wins. */

@@ -9,7 +9,7 @@ import { StartError } from '../base/start-error.ts';
 import { ConfigError } from './config.ts';
 
 export interface ListenAddress {
-  /** An IP address, so that what was checked is what gets bound. */
+  /** An IP address, not a name, so that the node binds exactly the address that was checked. */
   readonly host: string;
   readonly port: number;
   readonly isLoopback: boolean;

@@ -60,7 +60,7 @@ function warningsOf(config: Partial<MemoryConfig>, heapMib: number): unknown[] {
   return log.warn.mock.calls;
 }
 
-it('warns of budgets that do not fit into the share of the node', () => {
+it("checkMemoryBudget warns if the budgets exceed the node's share of the memory", () => {
   runOn(65_536, 2 ** 32);
   expect(warningsOf({ memoryBudget: 2000 }, 2048)).toEqual([]);
   expect(warningsOf({ memoryBudget: 2000, nodesOnMachine: 2 }, 2048)).toMatchObject([
@@ -68,12 +68,12 @@ it('warns of budgets that do not fit into the share of the node', () => {
   ]);
 });
 
-it('warns that the default budgets do not fit into a container of 384 MiB', () => {
+it('checkMemoryBudget warns that the default budgets do not fit into a container of 384 MiB', () => {
   runOn(65_536, 384 * 2 ** 20);
   expect(warningsOf({}, 259)).toMatchObject([['memory-budget-too-large', { watchBudget: 96, neededMib: 448 }]]);
 });
 
-it('warns of budgets that do not fit into the heap, and names the size that they need', () => {
+it('checkMemoryBudget warns if the budgets exceed the heap, and names the heap size that they need', () => {
   runOn(4096);
   const advice: unknown = expect.stringContaining('--max-old-space-size=1216');
   expect(warningsOf({}, 512)).toMatchObject([['heap-too-small', { availableMib: 512, advice }]]);
@@ -85,7 +85,7 @@ it.each([
   [4096, 2048],
   [1_048_576, 4096],
 ])(
-  'does not warn of the defaults with %d MiB of memory, for which V8 takes a heap of %d MiB',
+  'checkMemoryBudget accepts the defaults with %d MiB of memory, for which V8 takes a heap of %d MiB',
   (machineMib, heapMib) => {
     runOn(machineMib);
     expect(warningsOf({}, heapMib)).toEqual([]);

@@ -8,13 +8,13 @@ const mebibyte = 1024 * 1024;
 const leastMib = 16;
 /** The rest is for the page cache of the operating system, which holds data too, and for other programs. */
 const defaultShare = 1 / 4;
-/** The bookkeeping of the cache is on the heap of V8, which does not grow with the machine. */
+/** Caps the default, because the cache's bookkeeping is on V8's heap, which does not grow with the machine. */
 const mostDefaultMib = 16 * 1024;
-/** Watches are on that heap too. */
+/** Caps the default for watches, which are on V8's heap too. */
 const mostDefaultWatchMib = 1024;
-/** About what a busy node needs beside its budgets: code, the heap, worker threads. */
+/** Roughly the memory that a busy node needs in addition to its budgets: code, the heap, worker threads. */
 const runtimeMib = 192;
-/** The part of that which is on the heap. */
+/** The part of `runtimeMib` that is on the heap. */
 const runtimeHeapMib = 64;
 /** An estimate: a cached block of some kilobytes lies outside the heap, and its bookkeeping of some hundred bytes on it. */
 const heapShareOfStorage = 1 / 16;

@@ -5,7 +5,7 @@ import { updateWeight, weightIn } from './weight.ts';
 
 const data = tmpdir();
 
-it('the weight of a node is that of its options, or follows its disk', () => {
+it('weightIn returns the configured weight, or derives it from the disk size and ignores small changes', () => {
   expect([undefined, 2.5].map((weight) => weightIn({ weight, data }))).toEqual([undefined, 2.5]);
   const byDisk = weightIn({ weight: 'disk', data }) ?? 0;
   const size = Math.min(1000, Math.max(0.01, diskSpaceOf(data).total / 1e11));
@@ -15,7 +15,7 @@ it('the weight of a node is that of its options, or follows its disk', () => {
   expect(next).toEqual([byDisk, present[1], present[2], byDisk]);
 });
 
-it('the others are told another weight, and whoever starts the node if they do not agree', () => {
+it('updateWeight requests a changed weight, and logs a warning if the request fails', () => {
   const asked: unknown[] = [];
   const warned: unknown[] = [];
   const log = { warn: (_: string, fields?: object) => void warned.push(fields) };
@@ -37,7 +37,7 @@ it('the others are told another weight, and whoever starts the node if they do n
   expect(warned).toEqual([{ weight: 2, present: 1, reason: 'unavailable' }]);
 });
 
-it('updateWeight leaves the weight of a node that divides the weight of its server', () => {
+it("updateWeight does not change the weight of a node that shares its server's weight with other nodes", () => {
   const members = ['one', 'two'].map((id, port) => ({ id, name: id, address: `a:${port}`, rack: 'a', weight: 1 }));
   const elastic = { spread: [{ keyspaceId: 0, dataCentre: 'weights:divided', copies: 0 }] };
   const member = {

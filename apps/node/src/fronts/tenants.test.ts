@@ -1,4 +1,4 @@
-/** Every front tells the replicas whose request they serve, so that clients take turns at every disk. */
+/** Every front tags its storage calls with a flow that identifies the client, so that clients share each disk fairly. */
 // @module-tag thorough
 import { connect } from '@kv/client-sdk';
 import { StorageEngine } from '@kv/lsm-storage/core';
@@ -17,7 +17,7 @@ beforeAll(async () => {
 });
 afterAll(() => cluster.close());
 
-/** Returns the flows with which the engines of all nodes were asked. Only clients' requests have a deadline and no low priority. */
+/** Returns the `flow` option of all storage calls for clients. Only those calls have a deadline and are not background work. */
 async function flowsDuring(work: () => Promise<unknown>) {
   const spies = (['getEntry', 'readMeta', 'apply', 'iterator'] as const).map((name) =>
     vi.spyOn(StorageEngine.prototype, name),
@@ -30,20 +30,23 @@ async function flowsDuring(work: () => Promise<unknown>) {
     .map((each) => each?.flow);
 }
 
-it.each(['default', 'strong', 'carts'])('the requests of the SDK in keyspace %s have a flow', async (name) => {
-  const kv = await connect(`kv://127.0.0.1:${cluster.ports[0]}`);
-  const keys = kv.keyspace(name);
-  const flows = await flowsDuring(async () => {
-    for (const key of 'abcd') await keys.set(key, 1);
-    await keys.get('a');
-    if (name !== 'carts') await keys.delete('b');
-    for await (const _ of keys.scan());
-    for await (const _ of keys.scan({ order: 'ascending' }));
-  });
-  await kv.close();
-  expect(flows.length).toBeGreaterThan(12);
-  expect(flows).not.toContain(undefined);
-});
+it.each(['default', 'strong', 'carts'])(
+  'the requests of the SDK in keyspace %s pass a flow to the storage',
+  async (name) => {
+    const kv = await connect(`kv://127.0.0.1:${cluster.ports[0]}`);
+    const keys = kv.keyspace(name);
+    const flows = await flowsDuring(async () => {
+      for (const key of 'abcd') await keys.set(key, 1);
+      await keys.get('a');
+      if (name !== 'carts') await keys.delete('b');
+      for await (const _ of keys.scan());
+      for await (const _ of keys.scan({ order: 'ascending' }));
+    });
+    await kv.close();
+    expect(flows.length).toBeGreaterThan(12);
+    expect(flows).not.toContain(undefined);
+  },
+);
 
 it.each([
   ['PUT', 'default/keys/a', '1'],
@@ -60,7 +63,7 @@ it.each([
     '{"operations":[{"type":"put","key":"x","value":{"json":1}},{"type":"put","key":"y","value":{"json":1}}]}',
   ],
   ['POST', 'strong/atomic/read', '{"keys":[{"key":"x"},{"key":"y"}]}'],
-])('%s %s has a flow', async (method, path, body?) => {
+])('%s %s passes a flow to the storage', async (method, path, body?) => {
   const request = { port: cluster.ports[0]!, method, path: `/v1/keyspaces/${path}`, body: body ?? '' };
   const headers = { 'content-type': 'application/json' };
   const flows = await flowsDuring(async () => expect((await send({ ...request, headers })).status).toBeLessThan(300));
@@ -68,7 +71,7 @@ it.each([
   expect(flows).not.toContain(undefined);
 });
 
-it('the commands of Redis clients have a flow for each connection', async () => {
+it('Redis commands pass a separate flow to the storage for each connection', async () => {
   const connections = new Set<number | undefined>();
   for (const node of [0, 0, 1]) {
     using client = new RespClient(cluster.redisPorts[node]!);

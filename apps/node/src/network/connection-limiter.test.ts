@@ -10,7 +10,7 @@ import { ConnectionLimiter } from './connection-limiter.ts';
 const log = { info: () => undefined, warn: () => undefined, error: () => undefined };
 const ask = (path: string): string => `GET ${path} HTTP/1.1\r\nHost: x\r\n\r\n`;
 
-/** Takes three connections, answers at once, or for `/late` when it is told to. */
+/** Accepts three connections. It answers at once, except that `/late` waits for `answerLate`. */
 let http: HttpServer;
 let limiter: ConnectionLimiter;
 let answerLate: () => void;
@@ -38,7 +38,7 @@ afterEach(async () => {
   await new Promise((resolve) => http.server.close(resolve));
 });
 
-/** A connection that the server has taken, with what was asked on it under way or answered. */
+/** Returns a connection that the server has accepted. With a path, its request is answered, or for `/late` in progress. */
 async function dial(path?: string): Promise<RawConnection> {
   const connection = new RawConnection((http.server.address() as AddressInfo).port);
   dialed.push(connection);
@@ -51,7 +51,7 @@ async function dial(path?: string): Promise<RawConnection> {
   return connection;
 }
 
-describe('a node that has as many connections as it may', () => {
+describe('ConnectionLimiter at its limit', () => {
   it('spares an idle connection that got a new request, and counts it as idle from its last answer', () => {
     const sockets = Array.from({ length: 6 }, () => new PassThrough());
     const serve = (index: number) => {
@@ -73,17 +73,17 @@ describe('a node that has as many connections as it may', () => {
     expect(closedBy(5)).toEqual([0, 1, 3]);
   });
 
-  it('closes those on which nothing was asked, then those that are idle, the oldest first', async () => {
+  it('closes connections that never sent a request first, and then idle ones, the oldest first', async () => {
     const idle = [await dial('/'), await dial('/')];
     const silent = await dial();
-    // In this process, so that the time to ask is certainly over.
+    // The server runs in this process, so the silent connection's grace period is certainly over after this wait.
     await new Promise((resolve) => setTimeout(resolve, 100));
     const next = await dial('/');
     await eventually(() => silent.closed);
     const last = await dial('/');
     await eventually(() => idle[0]?.closed === true);
     expect([idle[1]?.closed, next.closed, last.closed, closings]).toEqual([false, false, false, 2]);
-    // It is used once more, so that another one is the oldest now.
+    // Use this connection again, so that `next` becomes the longest idle one.
     await idle[1]?.write(ask('/'));
     await eventually(() => idle[1]?.text.match(/answered/g)?.length === 2);
     await dial('/');
@@ -91,7 +91,7 @@ describe('a node that has as many connections as it may', () => {
     expect([idle[1]?.closed, last.closed]).toEqual([false, false]);
   });
 
-  it('closes none that is in use, but whoever comes', async () => {
+  it('closes the new connection if all others are in use', async () => {
     const busy = [await dial('/late'), await dial('/late'), await dial('/late')];
     const refused = await dial();
     await eventually(() => refused.closed);
@@ -102,7 +102,7 @@ describe('a node that has as many connections as it may', () => {
     expect(next.closed).toBe(false);
   });
 
-  it('keeps half of them for those that asked, however many come at once', async () => {
+  it('does not evict an idle connection for a burst of new connections', async () => {
     const idle = await dial('/');
     const crowd = await Promise.all(Array.from({ length: 20 }, () => dial()));
     await eventually(() => crowd.filter(({ closed }) => !closed).length === 2);
@@ -110,7 +110,7 @@ describe('a node that has as many connections as it may', () => {
   });
 });
 
-it('an address that has as many connections as it may loses its own, and nobody else does', () => {
+it('an address at its connection limit loses only its own connections', () => {
   const limits: unknown[] = [];
   const greedy = '10.0.0.1';
   const maxPerAddress = (address: string): number => (address === greedy ? 2 : 10);
@@ -132,7 +132,7 @@ it('an address that has as many connections as it may loses its own, and nobody 
   expect([...shared.closings]).toEqual([['address', 2]]);
 });
 
-it('a node takes the limit of an address from its options', async () => {
+it('a node applies --connections-per-address', async () => {
   const cluster = await TestCluster.start({ nodes: 1, connectionsPerAddress: 2 });
   const connections: RawConnection[] = [];
   for (let number = 0; number < 3; number += 1) {
@@ -146,7 +146,7 @@ it('a node takes the limit of an address from its options', async () => {
   await cluster.close();
 });
 
-it('event streams leave an eighth of the connections to requests, of all and of their address', () => {
+it('admitStream leaves an eighth of the total limit, and of the limit per address, for requests', () => {
   const shared = new ConnectionLimiter({ max: 24, maxPerAddress: () => 16, closing: () => undefined });
   const streamsFrom = (remoteAddress: string): Duplex[] => {
     for (const streams: Duplex[] = []; ; ) {

@@ -36,7 +36,7 @@ interface Admitted {
 /** A new connection has this long to send a request before it counts as silent. */
 const graceMs = 20;
 
-/** Returns how many of so many connections may be event streams. */
+/** Returns how many connections within this limit may be event streams. */
 const maxStreams = (connections: number): number => connections - Math.min(1024, Math.floor(connections / 8));
 
 export class ConnectionLimiter {
@@ -155,7 +155,7 @@ export class ConnectionLimiter {
     return undefined;
   }
 
-  /** New connections may fill at most half of the limit: many at once do not close the idle ones. */
+  /** Picks the connection to close. New connections may fill at most half of the limit, so that a burst does not evict all idle ones. */
   #leastNeeded(): Duplex | undefined {
     const [silent] = this.#silent;
     if (silent !== undefined || this.#new.size >= this.#dependencies.max / 2) return silent;

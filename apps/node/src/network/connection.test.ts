@@ -12,7 +12,7 @@ const protocol = { lowestProtocol: 1, highestProtocol: 1, features: 0, codecs: [
 
 let received: Uint8Array[];
 let closed: Promise<void>;
-/** Hears what it says. */
+/** Runs on a `PassThrough`, so it receives its own frames. */
 let connection: Connection;
 
 beforeEach(async () => {
@@ -29,7 +29,7 @@ beforeEach(async () => {
   });
 });
 
-it('sends what was sent in the same turn before it ends', async () => {
+it('Connection.end flushes the frames that were sent in the same turn', async () => {
   connection.send(frame);
   expect(connection.queuedBytes).toBe(frame.length);
   connection.end();
@@ -37,7 +37,7 @@ it('sends what was sent in the same turn before it ends', async () => {
   expect(received).toEqual([frame]);
 });
 
-it('says of what was thrown away with it that it has left', async () => {
+it('Connection.send calls its callback for a frame that destroy() discards', async () => {
   const left = new Promise<void>((resolve) => connection.send(frame, resolve));
   connection.destroy();
   await closed;
@@ -48,29 +48,32 @@ it('says of what was thrown away with it that it has left', async () => {
 it.each<[Hello['role'], number]>([
   ['node', 1],
   ['client', 0],
-])('receives the pages of a %s in the memory of the pool %i times, and no other frame', async (role, times) => {
-  const [key, value] = [Uint8Array.of(1), new Uint8Array(10_000).fill(7)];
-  const page = encodeFrame(header, {
-    type: 'copied-range',
-    entries: [{ key, meta: key, value }],
-    isLast: true,
-    busyForMs: 0,
-  });
-  const write = encodeFrame(header, { type: 'replica-write', partition: 1, key, meta: key, value });
-  const socket = new PassThrough();
-  const frames: Uint8Array[] = [];
-  const ignore = (): void => undefined;
-  await new Promise((opened) => {
-    const handlers = { check: ignore, opened, closed: ignore, frame: (bytes: Uint8Array) => frames.push(bytes) };
-    new Connection(socket, helloFrame({ type: 'hello', ...ids, ...protocol, role }), handlers);
-  });
-  using take = vi.spyOn(framePool, 'take');
-  for (const bytes of [page, write]) {
-    for (const [from, to] of [[0, 3], [3, 4], [4, 5000], [5000]]) socket.emit('data', bytes.slice(from, to));
-  }
-  expect(frames.map((each) => Buffer.from(each).toString('hex'))).toEqual(
-    [page, write].map((each) => Buffer.from(each).toString('hex')),
-  );
-  expect(take.mock.calls).toEqual(Array.from({ length: times }, () => [page.length]));
-  socket.destroy();
-});
+])(
+  'Connection reads a copied-range page from a %s into pooled memory %i times, and never another frame',
+  async (role, times) => {
+    const [key, value] = [Uint8Array.of(1), new Uint8Array(10_000).fill(7)];
+    const page = encodeFrame(header, {
+      type: 'copied-range',
+      entries: [{ key, meta: key, value }],
+      isLast: true,
+      busyForMs: 0,
+    });
+    const write = encodeFrame(header, { type: 'replica-write', partition: 1, key, meta: key, value });
+    const socket = new PassThrough();
+    const frames: Uint8Array[] = [];
+    const ignore = (): void => undefined;
+    await new Promise((opened) => {
+      const handlers = { check: ignore, opened, closed: ignore, frame: (bytes: Uint8Array) => frames.push(bytes) };
+      new Connection(socket, helloFrame({ type: 'hello', ...ids, ...protocol, role }), handlers);
+    });
+    using take = vi.spyOn(framePool, 'take');
+    for (const bytes of [page, write]) {
+      for (const [from, to] of [[0, 3], [3, 4], [4, 5000], [5000]]) socket.emit('data', bytes.slice(from, to));
+    }
+    expect(frames.map((each) => Buffer.from(each).toString('hex'))).toEqual(
+      [page, write].map((each) => Buffer.from(each).toString('hex')),
+    );
+    expect(take.mock.calls).toEqual(Array.from({ length: times }, () => [page.length]));
+    socket.destroy();
+  },
+);

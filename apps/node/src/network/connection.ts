@@ -58,7 +58,7 @@ export class Connection {
   readonly #helloTimer: NodeJS.Timeout;
   #state: 'greeting' | 'open' | 'closed' = 'greeting';
   #failure: Error | undefined;
-  /** While the hello is awaited: the bytes that have arrived. */
+  /** The bytes that have arrived while this end waits for the hello. */
   #greetingBytes = 0;
   #sentBytes = 0;
   /** The part of `#sentBytes` that had left at the last check. */

@@ -32,7 +32,7 @@ export class OfferingMessage extends IncomingMessage {
   }
 }
 
-/** Also true if a proxy has left its prefix in the path, so that the client can be told. */
+/** Also true if a proxy has left its prefix in the path, so that the client gets an error that says so. */
 export function asksForWebSocket(incoming: IncomingMessage): boolean {
   return offers(incoming, 'websocket') && incoming.url?.split('?')[0]?.endsWith(webSocketPath) === true;
 }

@@ -1,4 +1,4 @@
-/** The sockets of a link: one attempt to connect to a peer, and the connection that comes of it. */
+/** The sockets of a link: one attempt to connect to a peer, and the resulting connection. */
 import { type LookupFunction, Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import type { LinkConnection, LinkEvents } from '@kv/cluster-node/internal';

@@ -33,14 +33,14 @@ function frameNumber(operationId: number, size = 0): Uint8Array {
   });
 }
 
-/** A peer that takes note of the frames that it gets. */
+/** A peer that records the frames that it receives. */
 class Peer {
   readonly id: string;
   readonly operations: number[] = [];
   readonly sockets: Duplex[] = [];
   dials = 0;
   offer: Partial<Hello> = {};
-  /** Why it wants nobody, if it does not. */
+  /** If set, the peer rejects every hello with this error. */
   refusal: Error | undefined;
   readonly #frames: FrameServer;
   #server: Server | undefined;
@@ -91,7 +91,7 @@ class Peer {
 
 let peer: Peer;
 let links: PeerLinks;
-/** Why the link was lost, once for each outage; and how often the member was told. */
+/** `reasons` has one entry for each outage. `losses` counts the calls of `linkLost`, and `returns` the logged reconnections. */
 let reasons: string[];
 let losses: number;
 let returns: number;
@@ -124,7 +124,7 @@ const send = (operationId: number, size = 0): void => links.send(peer.id, peer.a
 const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
 describe('a link to a peer', () => {
-  it('is made on first use, once, and keeps the order of what is sent meanwhile and after', async () => {
+  it('connects once on first use, and keeps the order of frames sent during and after the dial', async () => {
     await peer.listen();
     for (let number = 1; number <= 100; number += 1) send(number);
     await eventually(() => peer.operations.length > 0);
@@ -147,7 +147,7 @@ describe('a link to a peer', () => {
     expect(peer.dials).toBe(2);
   });
 
-  it('says that it is lost when nobody listens, never during a send, and tries again later', async () => {
+  it('reports a refused connection asynchronously, and reconnects later', async () => {
     await peer.listen();
     await peer.stop();
     send(1);
@@ -162,7 +162,7 @@ describe('a link to a peer', () => {
     expect(peer.operations).not.toContain(1);
   });
 
-  it('rests after a failure instead of dialing for each frame', async () => {
+  it('backs off after a failure instead of dialing for each frame', async () => {
     await peer.listen((socket) => socket.destroy());
     const until = performance.now() + 400;
     while (performance.now() < until || peer.dials < 2) {
@@ -174,8 +174,8 @@ describe('a link to a peer', () => {
     expect(reasons).toHaveLength(1);
   });
 
-  it('stops resting when the peer has connected to this end', async () => {
-    // The clock stands still, so a rest never ends by itself.
+  it('ends its backoff when the peer connects to this node', async () => {
+    // The clock stands still, so the backoff never ends by itself.
     links = new PeerLinks(dependencies, () => 0);
     await peer.listen();
     await peer.stop();
@@ -189,7 +189,7 @@ describe('a link to a peer', () => {
     expect(peer.operations).toEqual([3]);
   });
 
-  it('delivers recent replies after failed attempts without a further frame, and drops all other frames', async () => {
+  it('redials by itself to deliver recent replies, and drops old replies and all other frames', async () => {
     let clock = 0;
     links = new PeerLinks(dependencies, () => clock);
     const reply = (id: number) => links.send(peer.id, peer.address, frameNumber(id), false, true);
@@ -208,7 +208,7 @@ describe('a link to a peer', () => {
     expect(peer.operations).toEqual([2, 5]);
   });
 
-  it('is one outage while the peer refuses this end, and made again once it does not', async () => {
+  it('logs one outage while the peer refuses it, and reconnects once the peer accepts', async () => {
     peer.refusal = new Error('of another cluster');
     await peer.listen();
     await eventually(() => {
@@ -225,7 +225,7 @@ describe('a link to a peer', () => {
     expect(peer.operations).toContain(2);
   });
 
-  it('tells why the peer refuses this end, and by which epoch', async () => {
+  it('passes the code and the epoch of a refusal to refused()', async () => {
     const refusals: unknown[] = [];
     links.close();
     links = new PeerLinks({ ...dependencies, refused: (...refusal) => refusals.push(refusal) });
@@ -236,7 +236,7 @@ describe('a link to a peer', () => {
     expect(refusals).toEqual([['NOT_A_MEMBER', 7]]);
   });
 
-  it('says that it is lost when the peer breaks it, and is made again', async () => {
+  it('reports a loss when the peer resets the connection, and reconnects', async () => {
     await peer.listen();
     send(1);
     await eventually(() => peer.operations.length === 1);
@@ -254,7 +254,7 @@ describe('a link to a peer', () => {
   it.each([
     ['another member', helloOf(memberId(2))],
     ['a client', helloOf(memberId(1), 'client')],
-  ])('is not made to %s that answers at the address', async (_name, hello) => {
+  ])('rejects the hello of %s at the address of the peer', async (_name, hello) => {
     await peer.listen((socket) => {
       socket.on('error', () => undefined);
       socket.write('HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: kv/1\r\n\r\n');
@@ -265,7 +265,7 @@ describe('a link to a peer', () => {
     expect(reasons[0]).toMatch(/expected node/);
   });
 
-  it('drops what waits once it is more than memory should hold', async () => {
+  it('drops its queue and reports a loss above 64 MiB', async () => {
     await peer.listen((socket) => {
       socket.write('HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: kv/1\r\n\r\n');
       socket.write(helloFrame(helloOf(peer.id)));
@@ -273,7 +273,7 @@ describe('a link to a peer', () => {
     });
     send(0);
     await eventually(() => links.queuedBytes(peer.id) === 0);
-    // Frames that fit into the buffers of the kernel leave the queue. So the test goes by the queue, and not by what it has sent.
+    // Frames that fit into the kernel's buffers leave the queue. So the test checks the queue, not the bytes sent.
     const [limit, size] = [64 * 1024 * 1024, 1_000_000];
     let queued = 0;
     for (let number = 1; losses === 0; number += 1) {
@@ -287,7 +287,7 @@ describe('a link to a peer', () => {
     expect(reasons[0]).toMatch(/bytes wait for the peer/);
   });
 
-  it('has the same limit while it connects', async () => {
+  it('has the same queue limit while it connects', async () => {
     await peer.listen();
     for (let number = 1; number <= 64; number += 1) send(number, 1024 * 1024);
     expect(links.queuedBytes(peer.id)).toBe(0);
@@ -313,7 +313,7 @@ describe('a link to a peer', () => {
     await eventually(() => peer.operations.length === 1);
     links.close();
     send(2);
-    // If the closed end had sent its second frame, that would arrive before this one.
+    // If the closed links had sent frame 2, it would arrive before frame 3.
     links = new PeerLinks(dependencies);
     send(3);
     await eventually(() => peer.operations.includes(3));
@@ -321,8 +321,8 @@ describe('a link to a peer', () => {
   });
 });
 
-describe('a link on which nothing comes back', () => {
-  it('is not given up after a pause of this process in which the peer did answer', async () => {
+describe('a link that gets no replies', () => {
+  it('survives a pause of this process if the peer has answered meanwhile', async () => {
     await peer.listen();
     let clock = 0;
     links.close();
@@ -338,7 +338,7 @@ describe('a link on which nothing comes back', () => {
     expect(losses).toBe(0);
   });
 
-  it('is kept if nothing is to come back', async () => {
+  it('stays open if its frames expect no reply', async () => {
     await peer.listen();
     let clock = 0;
     links.close();
@@ -351,7 +351,7 @@ describe('a link on which nothing comes back', () => {
     expect(losses).toBe(0);
   });
 
-  it('is one outage until something does, though the peer can be reached again and again', async () => {
+  it('logs one outage until the peer is heard, although each reconnect succeeds', async () => {
     await peer.listen();
     let clock = 0;
     links.close();
@@ -371,7 +371,7 @@ describe('a link on which nothing comes back', () => {
     });
   });
 
-  it('is given up, unless the peer is heard', async () => {
+  it('is dropped after 4 s, unless the peer is heard', async () => {
     await peer.listen();
     let clock = 0;
     const now = (): number => clock;
@@ -402,8 +402,8 @@ describe('a link on which nothing comes back', () => {
   });
 });
 
-describe('a link that is acknowledged', { tags: 'thorough' }, () => {
-  it('replaces a connection that a firewall has forgotten, although the peer is heard, and the peer closes the old one', async () => {
+describe('a link with acknowledgements', { tags: 'thorough' }, () => {
+  it('replaces a connection that a firewall has silently dropped, although the peer is heard, and the peer closes the old one', async () => {
     await peer.listen();
     send(1);
     await eventually(() => peer.operations.includes(1));
@@ -468,7 +468,7 @@ describe('a link to a peer with a host name', () => {
     return other;
   }
 
-  it('uses the answer of a lookup that outlasts a dial', { tags: 'thorough' }, async () => {
+  it('uses the result of a DNS lookup that took longer than the dial timeout', { tags: 'thorough' }, async () => {
     sendByName(1);
     await eventually(() => losses > 0, 120_000);
     expect(reasons).toEqual(['no answer from DNS in 2000 ms']);
@@ -491,14 +491,14 @@ describe('a link to a peer with a host name', () => {
     expect(dns.waiting).toHaveLength(1);
   });
 
-  it('sends nothing to the node that has the old IP address, and reaches the peer when DNS has the new one', async () => {
+  it('sends no request to another node at the old IP address, and reaches the peer once DNS has the new address', async () => {
     const other = await startOther(memberId(2));
     dns.answer(other.host);
     sendByName(1);
     await eventually(() => losses > 0);
     dns.answer(peer.host);
     await deliver(2);
-    // Operation 0 is the refusal of its hello.
+    // Operation 0 is the frame that rejects the other node's hello.
     expect(new Set(other.operations)).toEqual(new Set([0]));
   });
 
@@ -506,11 +506,11 @@ describe('a link to a peer with a host name', () => {
     dns.answer(secondLoopback);
     links.connected(peer.id, '::ffff:127.0.0.1');
     await deliver(1);
-    // This hello does not show who listens at the name. A node that has taken over the name would stop with ADDRESS_TAKEN.
+    // The dial bypassed DNS, so `checkHello` gets no address. Otherwise a node that took over the name would stop with ADDRESS_TAKEN.
     expect(dialed).toEqual([undefined]);
   });
 
-  it('leaves a connection that is still open when the peer connects from a new IP address', async () => {
+  it('drops its open connection when the peer connects from a new IP address', async () => {
     const before = await startOther(peer.id);
     dns.answer(before.host);
     links.connected(peer.id, before.host);

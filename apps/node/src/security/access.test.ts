@@ -1,4 +1,4 @@
-/** Tokens as their holders meet them: over HTTP and by the client, while others change what they may do. */
+/** Tokens in use, over HTTP and through the SDK, also while they are rotated and revoked. */
 // @module-tag thorough
 import { connect, type KvError } from '@kv/client-sdk';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -46,7 +46,7 @@ describe('a request over HTTP', () => {
     admin: { admin: true },
   };
   type Role = keyof typeof roles;
-  /** The least that an operation needs. What is not named is for administrators. */
+  /** The lowest role that each operation needs. All unlisted operations need `admin`. */
   const needs: readonly (readonly [operation: RegExp, role: Role])[] = [
     [/^GET (\/openapi\.json|\/v1\/(whoami|frames)|\/v1\/keyspaces(\/\{keyspace\})?)$/, 'any'],
     [/^\w+ \/v1\/keyspaces\/\{keyspace\}\/(keys|batch|watch|changes|atomic)/, 'data'],
@@ -54,14 +54,14 @@ describe('a request over HTTP', () => {
     [/./, 'admin'],
   ];
 
-  /** These operations name their keys in the body. By the last part of the path. */
+  /** Bodies for the operations that name their keys in the body, by the last segment of the path. */
   const bodies: Readonly<Record<string, string>> = {
     batch: '{"operations":[{"type":"get","key":"a"}]}',
     atomic: '{"operations":[{"type":"delete","key":"a"}]}',
     read: '{"keys":[{"key":"a"}]}',
   };
 
-  it('can ask what its token or certificate may do', async () => {
+  it('to /v1/whoami returns the permissions of its token or certificate', async () => {
     const allow = [{ verbs: ['get'], keyspace: 'default', prefix: 'a/' }];
     const reader = jsonOf(await ask('GET', '/v1/whoami', await make({ allow })));
     expect(reader).toMatchObject({ kind: 'token', name: 'test', admin: false, metrics: false, allow });
@@ -109,7 +109,7 @@ describe('a request over HTTP', () => {
     ['a', '', false],
     ['YWI', '&encoding=base64url', false],
     ['a%252F1', '', false],
-  ])('for the key %s is judged by the bytes of the key', async (key, encoding, isAllowed) => {
+  ])('for the key %s is authorized by the decoded bytes of the key', async (key, encoding, isAllowed) => {
     const token = await make({ allow: [{ verbs: ['get'], keyspace: 'default', prefix: 'a/' }] });
     const answer = await ask('GET', `/v1/keyspaces/default/keys/${key}?timeout=60s${encoding}`, token);
     expect([answer.status, problemOf(answer)['code']]).toEqual(isAllowed ? [404, 'KEY_NOT_FOUND'] : [403, 'FORBIDDEN']);
@@ -118,7 +118,7 @@ describe('a request over HTTP', () => {
     if (scan !== undefined) expect((await ask('GET', scan, lister)).status).toBe(isAllowed ? 200 : 403);
   });
 
-  it('with a token may do only what that allows, whatever certificate comes with it', async () => {
+  it('with a token has only the permissions of the token, even with an admin certificate', async () => {
     const token = await make({ allow: [{ verbs: ['get'], keyspace: 'default' }] });
     const answer = await ask('PUT', '/v1/keyspaces/default/keys/a', token, { tls: administrator, body: 'x' });
     expect(problemOf(answer)['code']).toBe('FORBIDDEN');
@@ -129,7 +129,7 @@ describe('a request over HTTP', () => {
     await kv.close();
   });
 
-  it('in a batch is judged for each operation', async () => {
+  it('with a batch is authorized for each operation', async () => {
     const token = await make({ allow: [{ verbs: ['put'], keyspace: 'default', prefix: 'mine/' }] });
     const put = (key: string): object => ({ type: 'put', key, value: { text: 'x' } });
     const operations = [put('mine/1'), put('yours/1'), { type: 'get', key: 'mine/1' }];
@@ -139,7 +139,7 @@ describe('a request over HTTP', () => {
     });
   });
 
-  it('without a valid token is refused, counted, and told how to say who asks', async () => {
+  it('without a valid token gets 401 with WWW-Authenticate, and is counted', async () => {
     const token = await make({ admin: true });
     const altered = `${token.slice(0, -1)}${token.endsWith('A') ? 'B' : 'A'}`;
     for (const wrong of [undefined, 'secret', altered, token.replace(/_.{8}_/, '_aaaaaaaa_')]) {
@@ -153,7 +153,7 @@ describe('a request over HTTP', () => {
     expect(metrics).toMatch(/^kv_access_refused_total\{reason="forbidden"\} [1-9]/m);
   });
 
-  it('for a token tells what it may do, and the token only once', async () => {
+  it('to /v1/access shows the permissions of a token, and its secret only at creation', async () => {
     const allow = [
       { verbs: ['get'], keyspace: 'default', prefix: 'é' },
       { verbs: ['scan'], prefix: '_w', encoding: 'base64url' },
@@ -174,7 +174,7 @@ describe('a request over HTTP', () => {
 describe('a client with a token', () => {
   const nodes = (): string[] => cluster.ports.map((port) => `127.0.0.1:${port}`);
 
-  it('goes on while its token is replaced, and ends soon after it was revoked', async () => {
+  it('keeps working while its token is rotated, and fails after the token is revoked', async () => {
     const allow = [{ verbs: ['get', 'put'], keyspace: 'default' }];
     let current = await administer('POST', '', { name: 'client', allow });
     const kv = await connect({ nodes: nodes(), tls: { ca }, token: () => current.token });
@@ -208,7 +208,7 @@ describe('a client with a token', () => {
   });
 });
 
-it('a node does not start without its certificate where there are tokens', async () => {
+it('a node refuses to start without its certificate if the cluster has tokens', async () => {
   await make({});
   await cluster.stopNode(2);
   const { tlsCertificate: _, tlsKey: __, tlsCa: ___, ...config } = cluster.config(2);

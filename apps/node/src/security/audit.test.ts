@@ -53,7 +53,7 @@ async function expectLine(fields: object): Promise<void> {
   await expect.poll(lines).toContainEqual(expect.objectContaining({ event: 'audit', ...fields }));
 }
 
-it('a change over HTTP names its sender and its objects, but no key prefix', async () => {
+it('the audit line of a change over HTTP has its sender and details, but no key prefix', async () => {
   await expectLine({
     certificate: expect.stringContaining(':client:') as string,
     action: 'POST /v1/access',
@@ -69,7 +69,7 @@ it('a change over HTTP names its sender and its objects, but no key prefix', asy
   expect(log()).not.toContain('session-1234');
 });
 
-it('a refused change over HTTP is logged, also that of a revoked token', async () => {
+it('a refused change over HTTP is logged, also with a revoked token', async () => {
   await ask('POST', '/v1/cluster/members/node-1/remove', undefined, web);
   await expectLine({ ...sender(web, 'web'), action: 'POST /v1/cluster/members/node-1/remove', status: 403 });
   const brief = await ask('POST', '/v1/access', { name: 'brief', admin: true });
@@ -79,7 +79,7 @@ it('a refused change over HTTP is logged, also that of a revoked token', async (
   await expectLine({ claimedToken: brief.id, address, action: 'DELETE /v1/keyspaces/default', status: 401 });
 });
 
-it('a change by the client names both keyspaces of a rename, and is logged if it is refused', async () => {
+it('the audit log names both keyspaces of a rename through the SDK, and records a refused drop', async () => {
   const nodes = [`${address}:${cluster.ports[0]}`];
   const admin = await connect({ nodes, tls: { ca }, token: contractor.token });
   const application = await connect({ nodes, tls: { ca }, token: web.token });

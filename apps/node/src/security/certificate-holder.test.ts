@@ -5,7 +5,7 @@ const clusterId = '11111111-1111-4111-8111-111111111111';
 const id = '00000000-0000-4000-8000-000000000001';
 const member = { type: 'member', clusterId, id };
 
-describe('the holder of a certificate', () => {
+describe('holderOf and describeHolder', () => {
   const uri = `URI:urn:kv:${clusterId}:member:${id}`;
 
   it.each([
@@ -17,11 +17,11 @@ describe('the holder of a certificate', () => {
     [`${uri}:more`, undefined],
     [`URI:urn:kv:${clusterId}:server:${id}`, undefined],
     [undefined, undefined],
-  ])('of the names %s is read', (subjectAltName, holder) => {
+  ])('read the holder from the subjectAltName %s', (subjectAltName, holder) => {
     expect(holderOf({ subjectAltName })).toEqual(holder);
   });
 
-  it('is described in few words, however long its name is', () => {
+  it('truncate a long description to 200 characters', () => {
     const subjectAltName = `URI:urn:kv:${clusterId}:client:${'a'.repeat(50_000)}`;
     expect(describeHolder({ subjectAltName })).toHaveLength(200);
   });

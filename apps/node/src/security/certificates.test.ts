@@ -24,7 +24,7 @@ describe('the certificate of a member', async () => {
     expect([issuer.ca, certificate.ca]).toEqual([true, false]);
   });
 
-  it('belongs to its key', () => {
+  it('matches its own private key, and not the key of the authority', () => {
     expect(certificate.checkPrivateKey(createPrivateKey(key))).toBe(true);
     expect(certificate.checkPrivateKey(createPrivateKey(authority.key))).toBe(false);
   });
@@ -46,7 +46,7 @@ describe('the certificate of a member', async () => {
   });
 });
 
-it('certifies clients by name, for no host, and for another time if asked', async () => {
+it('certify makes a client certificate with a name, no hosts, and the given validity', async () => {
   const client = { type: 'client', clusterId, name: 'admin' } as const;
   const { certificate: pem } = await certify(authority, client, [], validFor(-0.5));
   const certificate = new X509Certificate(pem);
@@ -55,7 +55,7 @@ it('certifies clients by name, for no host, and for another time if asked', asyn
   expect(Date.parse(certificate.validTo)).toBeLessThan(Date.now());
 });
 
-it('certifies no client whose name could be read as something else', async () => {
+it('certify rejects a client name that is empty, too long, or has a colon or a space', async () => {
   for (const name of ['', 'a:b', 'a b', `${'a'.repeat(65)}`]) {
     await expect(certify(authority, { type: 'client', clusterId, name })).rejects.toThrow(/a client has a name/);
   }

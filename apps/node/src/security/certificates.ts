@@ -1,5 +1,5 @@
 /**
- * Makes the certificates of a cluster: an authority of its own, and what that signs for members and clients. A node only reads
+ * Makes the certificates of a cluster: its own authority, and certificates for members and clients. A node only reads
  * certificates, and never loads this module nor the library behind it.
  */
 import 'reflect-metadata';
@@ -36,7 +36,7 @@ const dayMs = 86_400_000;
 const authorityDays = 3650;
 export const certificateDays = 730;
 
-/** From a day ago, because clocks differ. */
+/** The validity starts a day ago, because clocks differ. */
 export function validFor(days: number, now = Date.now()): Validity {
   return { notBefore: new Date(now - dayMs), notAfter: new Date(now + days * dayMs) };
 }
@@ -62,9 +62,9 @@ export async function createAuthority(clusterId: string, validity = validFor(aut
 /**
  * A certificate for a member or a client, with a key of its own. It never outlives the authority.
  *
- * @param holder undefined: whichever members have these hosts
+ * @param holder undefined makes a certificate for any member on one of these hosts
  * @param hosts names and IP addresses under which a member is reached, beside those of loopback
- * @throws RangeError when a client cannot be called so
+ * @throws RangeError if the name of a client is invalid
  */
 export async function certify(
   authority: Credential,
@@ -127,7 +127,7 @@ async function credentialOf(certificate: X509Certificate, keys: webcrypto.Crypto
   return { certificate: `${certificate.toString('pem')}\n`, key: String(key) };
 }
 
-/** Positive, and as long as allowed to be told from every other. */
+/** A random positive number of 16 bytes, so that serial numbers do not collide. */
 function serialNumber(): string {
   return `4${randomBytes(16).toString('hex').slice(1)}`;
 }

@@ -6,9 +6,9 @@ import { decodeSavedAscii } from '../base/saved-text.ts';
 import { StartError } from '../base/start-error.ts';
 import { describeHolder, isOfMember } from './certificate-holder.ts';
 
-/** Paths. */
+/** The paths of the three files. */
 export interface CredentialFiles {
-  /** The node's certificate, followed by those between it and the CA if there are any. */
+  /** The node's certificate, followed by any intermediate certificates. */
   readonly certificate: string;
   readonly key: string;
   /** Certificates of the authorities that this cluster trusts, up to their roots. */
@@ -21,7 +21,7 @@ export interface Credentials {
   readonly expiresAt: Date;
   /** The one that expires at `expiresAt`. */
   readonly expiring: 'certificate' | 'authority';
-  /** All options, because a server keeps nothing from its previous context. */
+  /** All TLS options, because `setSecureContext` keeps nothing from the previous context. */
   readonly context: SecureContextOptions;
   /** Reads the files again. @throws StartError */
   again(): Promise<Credentials>;
@@ -44,7 +44,7 @@ const ciphers = [
 const serverUsage = '1.3.6.1.5.5.7.3.1';
 const clientUsage = '1.3.6.1.5.5.7.3.2';
 
-/** @throws StartError naming the first thing that does not fit */
+/** @throws StartError for the first problem found */
 export async function readCredentials(files: CredentialFiles, owner: Owner): Promise<Credentials> {
   const now = Date.now();
   const [cert, ca] = [await read(files.certificate), await read(files.ca)];

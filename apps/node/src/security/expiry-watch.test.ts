@@ -4,13 +4,13 @@ import { ExpiryWatch } from './expiry-watch.ts';
 const dayMs = 86_400_000;
 afterEach(() => vi.useRealTimers());
 
-/** Its life began and ends so many days from now. */
+/** A token that is valid from `from` to `to`, in days from now. */
 function token(id: string, name: string, from: number, to?: number, admin = false) {
   const [createdMs, expiresMs] = [Date.now() + from * dayMs, to && Date.now() + to * dayMs];
   return { id, name, createdMs, expiresMs, admin, metrics: false, grants: [], sha256: '' };
 }
 
-it('warns of tokens in their last 30 days, or in the last third of a short life, unless they have a successor', () => {
+it('ExpiryWatch warns of tokens in their last 30 days, or in the last third of a short life, unless they have a successor', () => {
   vi.useFakeTimers();
   const tokens = [
     token('early', 'a', -300, 31),

@@ -9,7 +9,7 @@ import type { AccessEntry } from '@kv/wire';
 export interface ClientCredential {
   readonly kind: 'token' | 'client-certificate';
   readonly name: string;
-  /** Only a token has one. */
+  /** Only tokens have an id. */
   readonly id?: string;
   /** In milliseconds since 1970, like `expiresMs`. */
   readonly createdMs: number;
@@ -32,7 +32,7 @@ const maxCertificates = 256;
 export class ExpiryWatch {
   readonly #dependencies: ExpiryWatchDependencies;
   readonly #timer: NodeJS.Timeout;
-  /** The certificate that each client has shown last, by its name. So a renewed one ends the warning. */
+  /** The latest certificate of each client, by name, so that a renewal ends the warning. */
   readonly #certificates = new Map<string, ClientCredential>();
 
   constructor(dependencies: ExpiryWatchDependencies) {
@@ -40,13 +40,13 @@ export class ExpiryWatch {
     this.#timer = setInterval(() => this.#remind(), dependencies.everyMs ?? defaultEveryMs).unref();
   }
 
-  /** The valid credentials that have an end, except tokens that have a successor. */
+  /** The valid credentials that have an expiry, except tokens that have a successor. */
   get credentials(): ClientCredential[] {
     const certificates = [...this.#certificates.values()].filter(({ expiresMs }) => expiresMs > Date.now());
     return [...unreplaced(this.#dependencies.tokens()), ...certificates];
   }
 
-  /** Those of {@link credentials} that end soon. */
+  /** The {@link credentials} that expire soon. */
   get expiring(): ClientCredential[] {
     const nowMs = Date.now();
     return this.credentials.filter(
@@ -54,12 +54,12 @@ export class ExpiryWatch {
     );
   }
 
-  /** Notes the certificate of an authenticated client. It is of no use once an authority above it has expired. */
+  /** Records the certificate of an authenticated client, with the earliest expiry in its chain. */
   noteCertificate(name: string, socket: Pick<TLSSocket, 'getPeerCertificate'>): void {
     const chain = new Set<DetailedPeerCertificate>([socket.getPeerCertificate(true)]);
     // A root is its own issuer.
     for (const { issuerCertificate } of chain) if (issuerCertificate) chain.add(issuerCertificate);
-    // No certificate of `kv certificate` outlives its authority. If both end together, the authority's long life counts.
+    // No certificate of `kv certificate` outlives its authority. If both expire together, use the authority's longer lifetime.
     const first = [...chain]
       .map((link) => ({ createdMs: Date.parse(link.valid_from), expiresMs: Date.parse(link.valid_to) }))
       .reduce((a, b) => (b.expiresMs <= a.expiresMs ? b : a));

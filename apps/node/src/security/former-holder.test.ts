@@ -27,7 +27,9 @@ describe('findFormerHolder', () => {
   });
 });
 
-it('the certificate of a node that has left opens no data, and makes no token', { tags: 'thorough' }, async () => {
+it('the certificate of a node that has left can neither read data nor create a token', {
+  tags: 'thorough',
+}, async () => {
   const certificates = await TestCertificates.create();
   const cluster = await TestCluster.start({ certificates, replicas: 2, redisDatabases: '0=default' });
   onTestFinished(() => cluster.close());

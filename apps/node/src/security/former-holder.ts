@@ -5,7 +5,7 @@ import { successorOf } from './successor.ts';
 export type Departures = Pick<TopologyState, 'members' | 'elastic' | 'healing'>;
 
 export interface FormerHolder {
-  /** The ids under which the server may ask to join. The join of a former id gets a refusal that says what to do. */
+  /** The ids under which the server may ask to join. A join under a former id is refused with advice. */
   readonly joinIds: readonly string[];
 }
 

@@ -80,14 +80,14 @@ function serialShown(ca: string): Promise<string | undefined> {
   });
 }
 
-it('takes up new certificates and a new authority without a failed request', { tags: 'thorough' }, async () => {
+it('Gate reloads new certificates and a new authority without a failed request', { tags: 'thorough' }, async () => {
   const next = await TestCertificates.create();
   const both = certificates.authority.certificate + next.authority.certificate;
   const agent = new Agent({ keepAlive: true, maxSockets: 2 });
   let clients: ClientTls[] = [{ ...admin, ca: both }];
   const outcomes = new Map<string, number>();
   let isOver = false;
-  /** Of each who asks: how often it has looked who it is. */
+  /** For each request loop: how often it has read the current `clients`. */
   const rounds = [0, 0, 0];
   async function keepAsking(asker: number, shared?: Agent): Promise<void> {
     while (!isOver) {
@@ -106,7 +106,7 @@ it('takes up new certificates and a new authority without a failed request', { t
   await eventually(() => gate.context.ca === both);
   const renewed = await next.member(id);
   writeFileSync(files.certificate, renewed.certificate);
-  // Longer than until the next look: certificate and key do not fit together now.
+  // Wait longer than the reload interval, so that the gate sees a certificate and a key that do not match.
   await new Promise((resolve) => setTimeout(resolve, 60));
   writeFileSync(files.key, renewed.key);
   await eventually(async () => (await serialShown(both)) !== before);
@@ -122,7 +122,7 @@ it('takes up new certificates and a new authority without a failed request', { t
   expect([...outcomes.keys()]).toEqual(['admitted']);
 });
 
-it('goes by an authority that expires before its certificate, and says so', async () => {
+it('Gate uses the expiry of an authority that expires before the certificate, and warns of it', async () => {
   const authority = await createAuthority(clusterId, validFor(5));
   const credential = await certify(authority, { type: 'member', clusterId, id });
   certificates.write(folder, credential, authority.certificate);
@@ -130,7 +130,7 @@ it('goes by an authority that expires before its certificate, and says so', asyn
   expect(Math.round((gate.expiresAt.getTime() - Date.now()) / 86_400_000)).toBe(5);
 });
 
-it('warns of a client certificate that expires, until the client shows a new one', async () => {
+it('Gate warns of an expiring client certificate, until the client presents a new one', async () => {
   const expiring = () => gate.expiries.expiring.map(({ kind, name }) => `${kind} ${name}`);
   const lastDays = validFor(730, Date.now() - 720 * 86_400_000);
   await send({ port, path: '/', tls: await certificates.client(undefined, lastDays) });
@@ -140,7 +140,7 @@ it('warns of a client certificate that expires, until the client shows a new one
   expect(expiring()).toEqual([]);
 });
 
-it('warns of a client certificate whose own authority expires', async () => {
+it('Gate warns of a client certificate whose own authority expires', async () => {
   const other = await createAuthority(memberId(7), validFor(730, Date.now() - 720 * 86_400_000));
   const tls = certificates.shownBy(await certify(other, { type: 'client', clusterId, name: 'web' }));
   writeFileSync(files.ca, `${certificates.authority.certificate}\n${other.certificate}`);
@@ -149,7 +149,7 @@ it('warns of a client certificate whose own authority expires', async () => {
   expect(gate.expiries.expiring).toMatchObject([{ name: 'web' }]);
 });
 
-it('keeps its certificate while the file is unreadable, and logs the fault', async () => {
+it('Gate keeps its certificate while the file is unreadable, and logs the fault', async () => {
   const before = await serialShown(certificates.authority.certificate);
   writeFileSync(files.certificate, 'half a certi');
   await eventually(() => faults.includes('certificate-unusable'));
@@ -175,17 +175,17 @@ function dial(member: string, at = port): Promise<string> {
   });
 }
 
-it('reaches a member by its certificate, and nobody else who answers at its address', async () => {
+it('Gate.dial accepts only the certificate of the dialed member', async () => {
   expect(await dial(memberId(1))).toMatch(/the certificate shown is that of urn:kv:.*:member:.*0001/);
   expect(await dial(id)).toMatch(/socket hang up/);
 });
 
-it('looks at the certificate of a member also where the environment has Node.js take any', async () => {
+it('Gate.dial verifies the certificate even with NODE_TLS_REJECT_UNAUTHORIZED=0', async () => {
   vi.stubEnv('NODE_TLS_REJECT_UNAUTHORIZED', '0');
   expect(await dial(memberId(1))).toMatch(/the certificate shown is that of/);
 });
 
-it('speaks no older TLS with a member', async () => {
+it('Gate.dial rejects a member that offers only TLS 1.2', async () => {
   const { certificate: cert, key } = await certificates.member(id);
   const older = createServer({ cert, key, maxVersion: 'TLSv1.2' });
   await new Promise<void>((resolve) => void older.listen(0, '127.0.0.1', resolve));
@@ -194,13 +194,13 @@ it('speaks no older TLS with a member', async () => {
   expect(said).toMatch(/protocol version/);
 });
 
-it('knows from where a token comes', () => {
+it('Gate.callerOf returns the id and name of a token, and the address of its sender', () => {
   const socket = { remoteAddress: '127.0.0.1' } as IncomingMessage['socket'];
   const caller = gate.callerOf({ headers: { authorization: `Bearer ${drawn.text}` }, socket });
   expect(caller).toEqual({ token: drawn.entry.id, tokenName: 'web', address: '127.0.0.1' });
 });
 
-it('tells an address with too many wrong tokens to wait, for a minute, and still serves its valid ones', () => {
+it('Gate.callerOf answers TOO_MANY_ATTEMPTS for a minute after 30 wrong tokens from an address, but accepts its valid tokens', () => {
   const answerTo = (remoteAddress: string, token: string): unknown => {
     const socket = { remoteAddress } as IncomingMessage['socket'];
     try {

@@ -24,7 +24,7 @@ export interface GateDependencies {
   readonly clusterId: string;
   /** The members in the current topology. */
   readonly members: () => readonly { readonly id: string; readonly address: string }[];
-  /** Tells which nodes have left. Default, and until the member is open: no node has. */
+  /** Tells which nodes have left. If it is absent, or until the member is open, no node counts as having left. */
   readonly departures?: () => Departures | undefined;
   /** Undefined until the member is open. */
   readonly access: () => Pick<AccessControl, 'entries' | 'find' | 'forbidden'> | undefined;
@@ -38,7 +38,7 @@ export interface GateDependencies {
 /**
  * `handshake`: the TLS handshake failed. `no-certificate`: no token either. `other-member`: the certificate belongs to another member
  * than the hello names. `former-member`: the certificate's node has left or was removed.
- * `forbidden`: a token that may not do what was asked for.
+ * `forbidden`: the token lacks the permission.
  */
 export type Refusal =
   | 'handshake'
@@ -202,7 +202,7 @@ export class Gate implements ServerTls {
   }
 
   handshakeFailed({ code = 'unknown' }: NodeJS.ErrnoException, address: string | undefined): void {
-    // A check whether the port is open connects and disconnects without a handshake: that is no refusal.
+    // A port check connects and disconnects without a handshake. That does not count as a refusal.
     if (code !== 'ECONNRESET') this.#count('handshake', address ?? 'unknown', { code });
   }
 

@@ -1,4 +1,4 @@
-/** Clients that ask for much and read nothing leave room to others, and to those with the same token. */
+/** Clients that request a lot and read nothing leave memory for other clients, even for those with the same token. */
 // @module-tag thorough
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { RawConnection, type RawResponse, send } from '../testing/raw-http.ts';
@@ -29,7 +29,7 @@ function ask(token: string, method: string, path: string, body = ''): Promise<Ra
   return send({ port: portOf(), method, path, body, tls, headers: { authorization: `Bearer ${token}` } });
 }
 
-it('connections whose answers nobody reads keep nobody waiting', async () => {
+it('connections that do not read their answers do not block other requests', async () => {
   const [greedy, other] = [await makeToken(), await makeToken()];
   expect((await ask(greedy, 'PUT', `${keys}/large`, large)).status).toBe(204);
   const { admission } = cluster.node(0).member;

@@ -20,7 +20,7 @@ const owner = { clusterId, id, address: '10.0.0.1:7400' };
 const mine = await ours.member(id);
 let starts = 0;
 
-/** The options for files with this in them. */
+/** Writes the credential to files, and returns the TLS options for them. */
 function tls(credential = mine, ca?: string): Record<'tlsCertificate' | 'tlsKey' | 'tlsCa', string> {
   const files = ours.write(join(folder, String((starts += 1))), credential, ca);
   return { tlsCertificate: files.certificate, tlsKey: files.key, tlsCa: files.ca };
@@ -36,7 +36,7 @@ function fileWith(text: string): string {
   return path;
 }
 
-/** Our authority as it is if another one has signed it, and that other one. Both as PEM. */
+/** Returns our authority as an intermediate that a new root has signed, and that root. Both are PEM. */
 async function withRoot(
   validity: Validity = validFor(1),
   ofRoot = validity,
@@ -74,7 +74,7 @@ const unfit = {
 };
 const otherKey = unfit.otherMember.tlsKey;
 
-describe('a start is refused', () => {
+describe('checkSafety refuses a start', () => {
   it.each<[why: string, options: Partial<SafetyOptions>, code: string, message: RegExp]>([
     ['beyond loopback without a certificate', {}, 'ADDRESS_REFUSED', /--tls-certificate/],
     ['without a key', { tlsCertificate, tlsCa }, 'TLS_INCOMPLETE', /needs --tls-key$/],
@@ -106,7 +106,7 @@ describe('credentials expire', () => {
     return [expiring, Math.round((expiresAt.getTime() - Date.now()) / 86_400_000)];
   };
 
-  it('with the first certificate of their chain that does', async () => {
+  it('with the certificate of their chain that expires first', async () => {
     expect(await expiry(tls())).toEqual(['certificate', 730]);
     expect(await expiry(await below(validFor(5), validFor(9)))).toEqual(['authority', 5]);
     expect(await expiry(await below(validFor(9), validFor(5)))).toEqual(['authority', 5]);
@@ -130,7 +130,7 @@ describe('a node may listen anywhere', () => {
     expect(address.host).toBe('10.0.0.1');
   });
 
-  it('with --insecure, if it is told so', async () => {
+  it('with --insecure', async () => {
     expect(await start({ insecure: true })).toMatchObject({ address: { host: '10.0.0.1' }, credentials: undefined });
   });
 });

@@ -17,7 +17,7 @@ export interface SafeStart {
   readonly credentials: Credentials | undefined;
 }
 
-/** @throws StartError saying what is missing, or does not fit */
+/** @throws StartError that says which option or file is missing or wrong */
 export async function checkSafety(options: SafetyOptions, owner: Owner): Promise<SafeStart> {
   const files = filesOf(options);
   const credentials = files && (await readCredentials(files, owner));

@@ -12,7 +12,7 @@ import { drawToken } from './tokens.ts';
 const certificates = await TestCertificates.create();
 const ca = certificates.authority.certificate;
 const administrator = await certificates.client();
-/** In keys and values. */
+/** A marker in all keys and values, which the log must never contain. */
 const mark = 'nobody-may-see';
 const keys = '/v1/keyspaces/default/keys';
 
@@ -31,7 +31,7 @@ async function makeToken(rights: object): Promise<{ readonly id: string; readonl
   return JSON.parse(body.toString()) as { id: string; token: string };
 }
 
-/** Requests as they should be and as they should not, over HTTP and frames. */
+/** Sends valid and invalid requests with this token, over HTTP and frames. */
 async function useToken(token: string): Promise<void> {
   const batch = { operations: [{ type: 'put', key: mark, value: { text: mark } }, { type: mark }] };
   const requests: [method: string, path: string, body?: string][] = [
@@ -72,7 +72,7 @@ it('no log has a token, a key or a value', async () => {
   for (const token of [few.token, unknown, `${unknown.slice(0, -1)}.`, all.token]) await useToken(token);
   const logs = cluster.ports.map((_, index) => readFileSync(join(cluster.dataFolder(index), 'node.log'), 'utf8'));
   const lines = logs.join('\n').split('\n');
-  // They do say whose token it was, and what it was used for.
+  // The logs do contain audit lines, refusals and the id of the token.
   for (const event of ['audit', 'access-refused']) expect(lines.some((line) => line.includes(event))).toBe(true);
   expect(lines.some((line) => line.includes(few.id))).toBe(true);
   const secrets = [mark, ...[few.token, all.token, unknown].map((token) => token.slice(12, -1))];

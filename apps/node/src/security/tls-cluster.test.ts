@@ -36,7 +36,7 @@ describe('a cluster with certificates', () => {
     }
   });
 
-  it('serves the SDK over frames, and refuses one without a certificate', async () => {
+  it('serves the SDK over frames, and refuses a client without a certificate', async () => {
     const nodes = cluster.ports.map((port) => `127.0.0.1:${port}`);
     const { cert: certificate = '', key = '' } = admin;
     const kv = await connect({ nodes, tls: { ca, certificate, key } });
@@ -46,7 +46,7 @@ describe('a cluster with certificates', () => {
     await expect(connect({ nodes, tls: { ca } })).rejects.toThrow(/show a certificate/);
   });
 
-  it('says until when its certificate is valid', async () => {
+  it('shows the expiry of the node certificate in the status', async () => {
     const { body } = await ask('/v1/cluster/status', admin);
     const { certificateExpires } = JSON.parse(body.toString()) as { certificateExpires: string };
     expect(Math.round((Date.parse(certificateExpires) - Date.now()) / 86_400_000)).toBe(730);
@@ -63,7 +63,7 @@ describe('a cluster with certificates', () => {
     expect(metrics).toMatch(/^kv_credential_expires_seconds\{kind="client-certificate",name="old",id=""\} 86\d{4}\b/m);
   });
 
-  it('answers nobody else, but whether it lives and serves', async () => {
+  it('answers 401 without a valid certificate, except on /livez and /readyz', async () => {
     const otherCluster = { type: 'client', clusterId: memberId(9), name: 'admin' } as const;
     const refused: [why: string, tls: ClientTls, reason: RegExp][] = [
       ['no certificate', { ca }, /show a certificate/],
@@ -87,7 +87,7 @@ describe('a cluster with certificates', () => {
     expect(counted).toEqual(expect.arrayContaining(['no-certificate', 'untrusted', 'other-cluster']));
   });
 
-  it('tells who speaks plain HTTP to write https', async () => {
+  it('answers plain HTTP with TLS_REQUIRED', async () => {
     const answer = await ask('/v1/cluster/status', undefined);
     expect([answer.status, problemOf(answer)['code']]).toEqual([400, 'TLS_REQUIRED']);
   });
@@ -120,7 +120,7 @@ describe('the hello of a member', () => {
     return message?.type === 'error' ? message.code : undefined;
   }
 
-  it('is taken from that member alone, whoever recorded it', async () => {
+  it('is accepted only with the certificate of that member, so a replay fails', async () => {
     const recorded = helloOf('node', memberId(1));
     const three = certificates.shownBy(await certificates.member(memberId(2)));
     const expired = certificates.shownBy(await certificates.member(memberId(1), validFor(-0.5)));
@@ -134,11 +134,11 @@ describe('the hello of a member', () => {
       const named = lines.filter((line) => line.includes('access-refused') && line.includes(reason));
       expect(named).toEqual([expect.stringContaining('"address":"127.0.0.1"')]);
     }
-    // It gets further: what is refused now is the frame behind it.
+    // With the right certificate the hello passes, and only the malformed frame after it is refused.
     expect(await answerTo(memberOfTwo, recorded)).toBe('MALFORMED');
   });
 
-  it('that has left gets that answer, although its certificate names only its host', async () => {
+  it('that has left gets NOT_A_MEMBER, although its certificate names only its host', async () => {
     const former = helloOf('node', memberId(7));
     const ofHost = certificates.shownBy(await certify(certificates.authority, undefined, ['gone.example.com']));
     expect(await answerTo(ofHost, former)).toBe('NOT_A_MEMBER');
@@ -147,7 +147,7 @@ describe('the hello of a member', () => {
     }
   });
 
-  it('counts only with a certificate of its cluster', async () => {
+  it('needs a certificate of this cluster, as the hello of a client does', async () => {
     const foreign = await certify(certificates.authority, { type: 'member', clusterId: memberId(9), id: memberId(1) });
     expect(await answerTo(certificates.shownBy(foreign), helloOf('node', memberId(1)))).toBe('UNAUTHENTICATED');
     expect(await answerTo({ ca }, helloOf('client', memberId(7)))).toBe('UNAUTHENTICATED');

@@ -13,7 +13,7 @@ export function leaveDeletedDirectory(): boolean {
     try {
       process.chdir('/dev/fd');
     } catch {
-      // Without /proc, whatever needs a directory fails with its own error.
+      // Without /proc this fails, and calls that need a directory report their own errors.
     }
     return true;
   }

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { LineFile } from './line-file.ts';
 
-/** A file on a disk that has room for so many bytes. */
+/** A file on a disk that has `room` bytes left. */
 class SmallFile {
   text = '';
   room = Infinity;
@@ -17,8 +17,8 @@ class SmallFile {
   );
 }
 
-describe('the lines of a log', () => {
-  it('are lost while they cannot be written, and their number is told once they can', () => {
+describe('LineFile', () => {
+  it('drops lines while writes fail, and reports their number once writes succeed', () => {
     const file = new SmallFile();
     file.lines.write('first\n');
     file.room = 0;
@@ -28,7 +28,7 @@ describe('the lines of a log', () => {
     expect(file.text).toBe('first\nfourth\nlost 2\nfifth\n');
   });
 
-  it('are lines, though one before was written in part', () => {
+  it('starts a new line after a partly written one', () => {
     const file = new SmallFile();
     file.room = 3;
     file.lines.write('first\n');
@@ -37,7 +37,7 @@ describe('the lines of a log', () => {
     expect(file.text).toBe('fir\nsecond\nlost 1\n');
   });
 
-  it('stay counted while there is no room to tell their number', () => {
+  it('keeps the count of lost lines if the report is lost too', () => {
     const file = new SmallFile();
     file.room = 0;
     for (const line of ['first\n', 'second\n']) file.lines.write(line);

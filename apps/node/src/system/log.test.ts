@@ -10,7 +10,7 @@ import { createLog } from './log.ts';
 const folder = mkdtempSync(join(tmpdir(), 'kv-log-'));
 afterAll(() => rmSync(folder, { recursive: true }));
 
-it('a log whose writes hang holds up nobody, and later has all lines in order, also after a rotation', async () => {
+it('createLog does not block while writes hang, and later writes all lines in order, also across a rotation', async () => {
   // A write to a full pipe blocks, like one to a hung disk.
   const file = join(folder, 'log');
   execFileSync('mkfifo', [file]);

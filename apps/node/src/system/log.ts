@@ -13,14 +13,14 @@ import { LogThread } from './log-thread.ts';
 import { isJournal, withPriority } from './systemd.ts';
 
 const standardOutput = 1;
-/** All logs of a process share it. */
+/** All logs of a process share this thread. */
 let sharedThread: LogThread | undefined;
 
 export interface LogOptions {
   readonly level: string;
-  /** Appended to; standard output if absent. */
+  /** The file to append to. Default: standard output. */
   readonly file?: string | undefined;
-  /** In every line. */
+  /** Fields that every line has. */
   readonly fields: LogFields;
 }
 

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { maxConnections, openFileLimit } from './open-files.ts';
 
-describe('the files that a process may have open', () => {
-  it('are told by the system', () => {
+describe('the limit of open files', () => {
+  it('is read from the system by openFileLimit', () => {
     expect(openFileLimit()).toBeGreaterThan(0);
   });
 
@@ -13,7 +13,7 @@ describe('the files that a process may have open', () => {
     [1024, 813],
     [20_000, 19_405],
     [Infinity, Infinity],
-  ])('of %d leave room for %d connections', (limit, connections) => {
+  ])('of %d leaves room for %d connections', (limit, connections) => {
     expect(maxConnections(limit, 3)).toBe(connections);
   });
 });

@@ -2,7 +2,7 @@
 
 /** Descriptors for the log, the worker threads with their modules, and the files that the node writes. */
 const ownFiles = 80;
-/** The storage engine keeps this part of the limit open for reading, within these bounds. */
+/** The storage engine uses this share of the limit for files that it reads, within the bounds below. */
 const readShare = 1 / 8;
 const [minRead, maxRead] = [32, 512];
 /** The fewest connections, however low the limit is: for the other members and an operator. */
@@ -14,7 +14,7 @@ export function maxConnections(limit: number, members: number): number {
   return Math.max(minConnections, Math.floor(limit - ownFiles - readFiles - members));
 }
 
-/** A report takes tens of milliseconds, and one process can run many nodes. */
+/** Cached, because `process.report` takes tens of milliseconds, and one process can run many nodes. */
 let knownLimit: number | undefined;
 
 /** The limit of `ulimit -n`; `Infinity` if there is no limit, or if the system does not report it. */

@@ -4,7 +4,7 @@ import { fstatSync } from 'node:fs';
 const standardError = 2;
 const prefixes = { error: '<3>', warning: '<4>' } as const;
 
-/** Does nothing unless systemd waits for the message. Node has no datagram sockets of the Unix domain, so a program sends it. */
+/** Does nothing unless systemd waits for the message. Node has no Unix datagram sockets, so `systemd-notify` sends it. */
 export async function notifyStarted(env: NodeJS.ProcessEnv): Promise<void> {
   if (!env['NOTIFY_SOCKET']) return;
   const { execFile } = await import('node:child_process');
@@ -13,7 +13,7 @@ export async function notifyStarted(env: NodeJS.ProcessEnv): Promise<void> {
   });
 }
 
-/** Children inherit the variable even if their output goes elsewhere, so it names the device and the inode of the stream. */
+/** Compares device and inode, because children inherit JOURNAL_STREAM even if their output goes elsewhere. */
 export function isJournal(descriptor: number): boolean {
   const stream = process.env['JOURNAL_STREAM'];
   if (stream === undefined) return false;

@@ -59,7 +59,7 @@ export function openTracer(): Tracer | undefined {
       if (parent === undefined) return undefined;
       const traceState = tracestate === undefined ? undefined : createTraceState?.(tracestate);
       const context = trace.setSpanContext(ROOT_CONTEXT, { ...parent, traceState, isRemote: true });
-      // Its SDK may be set up later than this node.
+      // Look the provider up each time, because the OpenTelemetry SDK may be set up after this node.
       const span = (registeredProvider() ?? trace)
         .getTracer('kv')
         .startSpan(name, { kind: server, attributes }, context);

@@ -7,7 +7,7 @@ import { onTestFinished, vi } from 'vitest';
 type Found = (error: Error | null, addresses: LookupAddress[]) => void;
 
 export class FakeDns {
-  /** The only name that it knows. It is new for each test, because the process caches addresses. */
+  /** The host name for this test. It is unique, because the process caches addresses. */
   readonly host = `${randomUUID()}.test`;
   /** Lookups that wait for an answer. */
   readonly waiting: Found[] = [];

@@ -1,4 +1,4 @@
-/** HTTP requests as they are on the wire: targets that no URL library touches, bodies sent piece by piece. */
+/** Raw HTTP for tests: request targets that no URL library normalises, and bodies sent piece by piece. */
 import { type Agent, type IncomingHttpHeaders, request } from 'node:http';
 import { request as requestTls } from 'node:https';
 import { connect, type Socket } from 'node:net';
@@ -38,7 +38,7 @@ export function send({ port, path, method = 'GET', headers = {}, body, tls, agen
   });
 }
 
-/** Reads until the server closes the connection, or until `enough` returns true. */
+/** A socket that collects everything that the server sends. */
 export class RawConnection {
   readonly socket: Socket;
   #received = Buffer.alloc(0);

@@ -21,7 +21,7 @@ export interface TestClusterOptions {
   readonly cors?: string[];
   /** Everything is logged, to `node.log` in the folder of each node. Default: nothing. */
   readonly logged?: boolean;
-  /** Beside `default`. */
+  /** Keyspaces in addition to `default`. */
   readonly keyspaces?: TopologyConfig['keyspaces'];
   /** The data centre of each node. Default: none. */
   readonly dataCentres?: readonly string[];
@@ -71,7 +71,7 @@ export class TestCluster {
     writeFileSync(this.topologyFile, JSON.stringify(this.topology));
   }
 
-  /** Started, and ready as far as the present members can be. */
+  /** Starts all nodes, and waits until they are ready, or with absent members until they serve. */
   static async start(options: TestClusterOptions = {}): Promise<TestCluster> {
     const folder = mkdtempSync(join(tmpdir(), 'kv-node-'));
     const { nodes = 3, absent = 0 } = options;
@@ -123,7 +123,7 @@ export class TestCluster {
     }
   }
 
-  /** @param whole wait until it is ready, not only until it serves */
+  /** @param whole wait for the `ready` event, not only until the node serves */
   async startNode(index: number, { create = false, whole = true } = {}): Promise<RunningNode> {
     const ready = deferred();
     const node = await startNode(this.config(index, create), {
@@ -167,7 +167,7 @@ export async function freePorts(count: number): Promise<number[]> {
   return ports;
 }
 
-/** Waits for a condition that something else brings about; fails after two minutes, like the waits of Vitest. */
+/** Polls until the condition is true. Fails after two minutes, like the waits of Vitest. */
 export async function eventually(condition: () => boolean | Promise<boolean>, withinMs = 120_000): Promise<void> {
   const deadline = performance.now() + withinMs;
   while (!(await condition())) {

@@ -8,7 +8,7 @@ import { ClientSession } from './client-session.ts';
 const budget = new Admission(defaultOptions, createCounters()).client();
 const use = { begin: () => undefined, end: () => undefined };
 
-it('reads on from a slow client once it has caught up, though answers came while earlier ones left', () => {
+it('ClientSession resumes reading only when the send queue of a slow client is empty, not at the first drain', () => {
   const calls: string[] = [];
   const drains: (() => void)[] = [];
   const connection = {
@@ -34,23 +34,26 @@ it('reads on from a slow client once it has caught up, though answers came while
 it.each([
   ['reads on from', 300 * 1024, []],
   ['does not read on from', 0, ['pause']],
-])('%s a client for which 300 KiB wait if its budget counts %i of them', (_, counted, expected) => {
-  const client = new Admission(defaultOptions, createCounters()).client();
-  client.take(counted);
-  const calls: string[] = [];
-  const connection = {
-    queuedBytes: 300 * 1024,
-    send: () => undefined,
-    pause: () => calls.push('pause'),
-    onceDrained: () => undefined,
-  };
-  const member = { serve: (frame: Uint8Array, reply: Reply) => reply(frame, () => undefined) };
-  const session = new ClientSession(connection as unknown as Connection, member, client, use);
-  session.receive(new Uint8Array(1));
-  expect(calls).toEqual(expected);
-});
+])(
+  'ClientSession %s a client with 300 KiB of queued answers if its budget counts %i of those bytes',
+  (_, counted, expected) => {
+    const client = new Admission(defaultOptions, createCounters()).client();
+    client.take(counted);
+    const calls: string[] = [];
+    const connection = {
+      queuedBytes: 300 * 1024,
+      send: () => undefined,
+      pause: () => calls.push('pause'),
+      onceDrained: () => undefined,
+    };
+    const member = { serve: (frame: Uint8Array, reply: Reply) => reply(frame, () => undefined) };
+    const session = new ClientSession(connection as unknown as Connection, member, client, use);
+    session.receive(new Uint8Array(1));
+    expect(calls).toEqual(expected);
+  },
+);
 
-it('refuses requests that come when the node stops, and does not have them served', () => {
+it('ClientSession answers NOT_READY after stop(), and does not pass the request to the member', () => {
   const sent: Uint8Array[] = [];
   const connection = { queuedBytes: 0, send: (frame: Uint8Array) => sent.push(frame) };
   let served = 0;

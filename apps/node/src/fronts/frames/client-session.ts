@@ -15,7 +15,7 @@ const maxQueuedBytes = 8 * 1024 * 1024;
 /** Bytes of waiting answers that the budget does not count, such as refusals for lack of room. */
 const maxUncountedBytes = 256 * 1024;
 
-/** Is told when the session becomes busy, and when it becomes idle. */
+/** Callbacks for when the session becomes busy, and when it becomes idle. */
 export interface SessionUse {
   begin(): void;
   end(): void;
@@ -69,7 +69,7 @@ export class ClientSession {
   /** Answers NOT_READY, so that the client tries another node without waiting for this connection to end. */
   #refuse(frame: Uint8Array): void {
     const { header } = decodeTraced(frame);
-    // The client gets its own stamp back, and learns no time from it.
+    // Echo the client's own stamp, so that the answer does not advance its clock.
     const answered = { ...header, ...answerHeader(header.stamp, undefined) };
     this.#connection.send(
       encodeFrame(answered, { type: 'error', code: 'NOT_READY', message: 'this node is stopping' }),

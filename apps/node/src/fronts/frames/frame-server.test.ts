@@ -24,7 +24,7 @@ function helloOf(role: Hello['role'], changes: Partial<Hello> = {}): Hello {
   return { type: 'hello', ...protocol, ...ids, role, authentication: new Uint8Array(0), ...changes };
 }
 
-/** Takes note of what reaches it, and answers a client's request with the same frame. */
+/** A fake member that records the frames it receives, and echoes the requests of clients. */
 class NotingMember implements ServedMember {
   readonly admission = new Admission(defaultOptions, createCounters());
   readonly received: [from: string, frame: Uint8Array][] = [];
@@ -76,7 +76,7 @@ afterEach(async () => {
   await new Promise((resolve) => server.close(resolve));
 });
 
-/** By default, no hello times out before its test does. */
+/** The default hello timeout is longer than any test. */
 function createFrameServer(limits: { helloTimeoutMs?: number }, reasons: string[]): FrameServer {
   return new FrameServer({
     member: () => (present ? member : undefined),
@@ -112,7 +112,7 @@ function framesOf({ bytes }: RawConnection): Frame[] {
 
 const bytesOf = (frame: Uint8Array): string => Buffer.from(frame).toString('latin1');
 
-describe('Upgrade: kv/1', () => {
+describe('FrameServer, on Upgrade: kv/1', () => {
   it('switches protocols and says hello first', async () => {
     const connection = dial();
     await connection.write(upgrade);
@@ -124,7 +124,7 @@ describe('Upgrade: kv/1', () => {
     connection.socket.destroy();
   });
 
-  it('lives beside plain HTTP on the same port', async () => {
+  it('shares its port with plain HTTP', async () => {
     const connection = dial();
     await connection.write('GET / HTTP/1.1\r\nHost: x\r\n\r\n');
     await eventually(() => connection.text.includes('http\n'));
@@ -142,7 +142,7 @@ describe('Upgrade: kv/1', () => {
     connection.socket.destroy();
   });
 
-  it('hands the frames of a member over as they came, whatever the chunks', async () => {
+  it('passes the frames of a member on unchanged, however the stream is split into chunks', async () => {
     const connection = dial();
     const stream = upgrade + bytesOf(helloFrame(helloOf('node'))) + bytesOf(request).repeat(3);
     for (let at = 0; at < stream.length; at += 31) await connection.write(stream.slice(at, at + 31));
@@ -155,7 +155,7 @@ describe('Upgrade: kv/1', () => {
     connection.socket.destroy();
   });
 
-  it('hears a member at the first bytes of a frame, whose rest may take a minute on a slow link', async () => {
+  it('calls heard() at the first bytes of a frame, because the rest may take a minute on a slow link', async () => {
     const connection = dial();
     await connection.write(upgrade + bytesOf(helloFrame(helloOf('node'))) + bytesOf(request).slice(0, 10));
     await eventually(() => heard.length > 0);
@@ -173,7 +173,7 @@ describe('Upgrade: kv/1', () => {
     connection.socket.destroy();
   });
 
-  it('tells when a client waits for something; the connection of a member is always in use', async () => {
+  it("marks a client's connection as in use only during requests, and a member's connection always", async () => {
     const client = dial();
     await client.write(upgrade + bytesOf(helloFrame(helloOf('client'))));
     await eventually(() => framesOf(client).length === 1);
@@ -207,7 +207,7 @@ describe('Upgrade: kv/1', () => {
     connection.socket.destroy();
   });
 
-  it('lets who comes before the member is open wait for it', async () => {
+  it('holds a connection that arrives early until the member is open', async () => {
     present = false;
     const early = dial();
     await early.write(upgrade + bytesOf(helloFrame(helloOf('node'))) + bytesOf(request));
@@ -221,7 +221,7 @@ describe('Upgrade: kv/1', () => {
     for (const { socket } of [early, plain]) socket.destroy();
   });
 
-  it('refuses when it is about to close, also whoever still waits', async () => {
+  it('answers 503 to waiting and new connections after refuse()', async () => {
     present = false;
     const early = dial();
     await early.write(upgrade);
@@ -237,7 +237,7 @@ describe('Upgrade: kv/1', () => {
   });
 });
 
-describe('a bad end', () => {
+describe('a misbehaving caller of FrameServer', () => {
   async function answerTo(bytes: string): Promise<{ frames: Frame[]; connection: RawConnection }> {
     const connection = dial();
     await connection.write(upgrade + bytes);
@@ -245,7 +245,7 @@ describe('a bad end', () => {
     return { frames: framesOf(connection), connection };
   }
 
-  it('of another cluster is told so, and nothing it sends is looked at', async () => {
+  it('from another cluster gets IDENTITY_MISMATCH, and its frames are ignored', async () => {
     const hello = helloFrame(helloOf('node', { clusterId: '22222222-2222-4222-8222-222222222222' }));
     const answer = await answerTo(bytesOf(hello) + bytesOf(request));
     expect(answer.frames[1]?.message).toMatchObject({ type: 'error', code: 'IDENTITY_MISMATCH' });
@@ -264,20 +264,20 @@ describe('a bad end', () => {
     await eventually(() => lost.length === 1);
   });
 
-  it('that sends an oversized frame after its hello is refused before the frame is kept', async () => {
+  it('that announces an oversized frame after its hello is refused before the frame is buffered', async () => {
     const length = Buffer.alloc(4);
     length.writeUInt32BE(maxFrameBytes + 1);
     const { frames: got } = await answerTo(bytesOf(helloFrame(helloOf('node'))) + length.toString('latin1'));
     expect(got[1]?.message).toMatchObject({ type: 'error', code: 'FRAME_TOO_LARGE' });
   });
 
-  it('that begins a long frame instead of a hello is refused before the frame is kept', async () => {
-    // One byte more than 8 KiB, and nothing of it has come yet.
+  it('that announces a long frame instead of a hello is refused before the frame is buffered', async () => {
+    // A length of 8 KiB plus one byte, with no content yet.
     const { frames: got } = await answerTo('\x00\x00\x20\x01');
     expect(got[1]?.message).toMatchObject({ type: 'error', code: 'FRAME_TOO_LARGE' });
   });
 
-  it('that says nothing is not waited for', async () => {
+  it('that sends no hello is disconnected after the timeout', async () => {
     frames.close();
     frames = createFrameServer({ helloTimeoutMs }, lost);
     const startedAt = performance.now();
@@ -287,7 +287,7 @@ describe('a bad end', () => {
     await eventually(() => closings.includes('hello'));
   });
 
-  it('that reads nothing of its answers does not keep them for ever, and one that asks for nothing stays', async () => {
+  it('that never reads its answers is disconnected, while an idle client stays connected', async () => {
     const idle = dial();
     await idle.write(upgrade + bytesOf(helloFrame(helloOf('client'))));
     const large = new Uint8Array(maxFrameBytes);
@@ -301,7 +301,7 @@ describe('a bad end', () => {
     connection.socket.pause();
     const startedAt = performance.now();
     await connection.write(bytesOf(request).repeat(6));
-    // A client that goes on sending is no better. It has not asked for so much that nobody reads what it sends.
+    // A client that keeps sending is disconnected too. It has few requests, so the server still reads from it.
     const sending = dial();
     await sending.write(upgrade + bytesOf(helloFrame(helloOf('client'))));
     await eventually(() => framesOf(sending).length === 1);
@@ -312,7 +312,7 @@ describe('a bad end', () => {
     await sending.write(length);
     const trickle = setInterval(() => void sending.write('x'), 20);
     await eventually(() => lost.length === 2);
-    // Answers that wait may be on their way: the client gets more time for them.
+    // Queued answers may be in transit, so the client gets extra time for them.
     expect(performance.now() - startedAt).toBeGreaterThan(2 * unreadTimeoutMs);
     clearInterval(trickle);
     expect(new Set(lost)).toEqual(new Set([`it read no answer for ${unreadTimeoutMs} ms`]));
@@ -320,7 +320,7 @@ describe('a bad end', () => {
     idle.socket.destroy();
   });
 
-  it('that resets its connection harms nobody', async () => {
+  it('that resets its connection is removed without an error', async () => {
     const connection = dial();
     await connection.write(upgrade + bytesOf(helloFrame(helloOf('client'))) + bytesOf(request));
     await eventually(() => frames.connections === 1);
@@ -328,24 +328,27 @@ describe('a bad end', () => {
     await eventually(() => frames.connections === 0);
   });
 
-  it.each(['client', 'node'] as const)('of a %s is one cause with others, though its faults differ', async (role) => {
-    const hello = bytesOf(helloFrame(helloOf(role, { nodeId: memberId(1) })));
-    let greeted = 0;
-    member.checkHello = () => void (greeted += 1);
-    for (const more of [1, 2]) {
-      const length = Buffer.alloc(4);
-      length.writeUInt32BE(maxFrameBytes + more);
-      const connection = dial();
-      await connection.write(upgrade + hello);
-      await eventually(() => greeted === more);
-      await connection.write(length);
-    }
-    await eventually(() => lost.length === 2);
-    expect(new Set(lost).size).toBe(2);
-    const end = role === 'node' ? `the name of ${memberId(1)}` : 'client';
-    expect(causes).toEqual([
-      { end, code: 'FRAME_TOO_LARGE' },
-      { end, code: 'FRAME_TOO_LARGE' },
-    ]);
-  });
+  it.each(['client', 'node'] as const)(
+    'in the role %s is logged under one cause, even if the error messages differ',
+    async (role) => {
+      const hello = bytesOf(helloFrame(helloOf(role, { nodeId: memberId(1) })));
+      let greeted = 0;
+      member.checkHello = () => void (greeted += 1);
+      for (const more of [1, 2]) {
+        const length = Buffer.alloc(4);
+        length.writeUInt32BE(maxFrameBytes + more);
+        const connection = dial();
+        await connection.write(upgrade + hello);
+        await eventually(() => greeted === more);
+        await connection.write(length);
+      }
+      await eventually(() => lost.length === 2);
+      expect(new Set(lost).size).toBe(2);
+      const end = role === 'node' ? `the name of ${memberId(1)}` : 'client';
+      expect(causes).toEqual([
+        { end, code: 'FRAME_TOO_LARGE' },
+        { end, code: 'FRAME_TOO_LARGE' },
+      ]);
+    },
+  );
 });

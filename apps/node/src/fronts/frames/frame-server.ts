@@ -31,7 +31,7 @@ export interface FrameServerDependencies {
   member(): ServedMember | undefined;
   /** Logs broken connections. */
   readonly faults: Pick<RecurringFaults, 'report'>;
-  /** Bytes came from this member. */
+  /** Called when bytes arrive from this member. */
   heard(member: string): void;
   /** Tracks which connections are in use. A member's connection always is. Default: no limit. */
   readonly limiter?: Pick<ConnectionLimiter, 'begin' | 'end' | 'countClosing'>;
@@ -79,7 +79,7 @@ interface Arrival {
   /** Returns the stream that carries the frames. */
   accept(): Duplex;
   refuse(problem: Problem): void;
-  /** Throws to refuse a hello. */
+  /** Throws to reject a hello. */
   readonly check?: (hello: Hello) => void;
 }
 
@@ -134,7 +134,7 @@ export class FrameServer {
     this.#arrive({ socket, accept: () => stream, refuse: (problem) => refuseConnection(stream, problem), check });
   }
 
-  /** Refuses a stream of frames before this node has said anything about itself. */
+  /** Refuses a stream of frames without sending this node's hello. */
   turnAway(stream: Duplex, reason: Error): void {
     stream.on('error', () => undefined);
     refuseConnection(stream, reason);
@@ -153,7 +153,7 @@ export class FrameServer {
     for (const client of this.#clients.values()) client.stop();
   }
 
-  /** Ends every connection once what was sent on it has left. */
+  /** Ends every connection after its queued frames have been sent. */
   close(): void {
     this.refuse();
     clearInterval(this.#progressTimer);
@@ -205,7 +205,7 @@ export class FrameServer {
 
   #serve(member: ServedMember, arrival: Arrival): void {
     const { socket } = arrival;
-    // It may have closed while it waited, and then no event would end its connection.
+    // The socket may have closed while it waited. Then no event would ever remove its connection.
     if (socket.destroyed) return;
     if (socket instanceof Socket) socket.setNoDelay(true).setKeepAlive(true, keepAliveMs);
     let receive: (frame: Uint8Array) => void = () => undefined;
@@ -242,7 +242,7 @@ export class FrameServer {
     this.#connections.add(connection);
   }
 
-  /** @throws the refusal that the other end gets */
+  /** @throws the error that is sent to the caller */
   #admit(member: ServedMember, socket: Duplex, hello: Hello): Caller | undefined {
     const { admit, isMember } = this.#dependencies;
     try {

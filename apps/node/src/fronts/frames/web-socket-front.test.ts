@@ -129,15 +129,15 @@ describe('a page at a node with a certificate', () => {
   });
 });
 
-describe('a WebSocket', () => {
-  it('cannot pass for a member', async () => {
+describe('a WebSocket connection', () => {
+  it('is refused if its hello claims to be a member', async () => {
     const { socket, messages, closed } = await openRaw();
     socket.send(helloOf('node'));
     await closed;
     expect(messages).toMatchObject([{ type: 'hello' }, { type: 'error', code: 'FORBIDDEN' }]);
   });
 
-  it('is told if a proxy has left its prefix in the path', async () => {
+  it('gets advice if a proxy has left its prefix in the path', async () => {
     const { messages, closed } = await openRaw({}, '/kv/v1/frames');
     await closed;
     expect(JSON.stringify(messages)).toContain('a proxy must remove its prefix');
@@ -155,13 +155,13 @@ describe('a WebSocket', () => {
     expect(await closed).toBe(1008);
   });
 
-  it('is closed after a message of text', async () => {
+  it('is closed after a text message', async () => {
     const { socket, closed } = await openRaw();
     socket.send('hi');
     expect(await closed).toBe(1003);
   });
 
-  it('counts for the limit of connections, and makes room when it is idle', async () => {
+  it('counts towards the connection limit, and is evicted when it is idle', async () => {
     const limited = await TestCluster.start({ nodes: 1, connectionsPerAddress: 2 });
     onTestFinished(() => limited.close());
     const served = [];
@@ -176,7 +176,7 @@ describe('a WebSocket', () => {
     expect(served.map(({ socket }) => socket.readyState)).toEqual([WebSocket.CLOSED, WebSocket.OPEN, WebSocket.OPEN]);
   });
 
-  it('whose headers a proxy has dropped gets advice', async () => {
+  it('gets advice if a proxy has dropped its upgrade headers', async () => {
     const answer = await send({ port: plain.ports[0]!, method: 'GET', path: '/v1/frames' });
     expect([answer.status, problemOf(answer).detail]).toEqual([400, expect.stringContaining('a proxy must pass')]);
   });
@@ -187,7 +187,7 @@ describe('a WebSocket', () => {
     expect([answer.status, problemOf(answer).code]).toEqual([400, 'INVALID_TARGET']);
   });
 
-  it('that does not read is not served until it does', async () => {
+  it('is paused while the client does not read its answers', async () => {
     await using kv = await connectPage(plain, {});
     await kv.keyspace().set('large', new Uint8Array(256 * 1024));
     const { member } = plain.node(0);
@@ -208,7 +208,7 @@ describe('a WebSocket', () => {
     await eventually(() => messages.length === 1 + requests, patience);
   });
 
-  it('of the SDK buffers a bounded part of a burst', async () => {
+  it('of the SDK sends only a bounded part of a burst while the socket is paused', async () => {
     await using kv = await connectPage(plain, {});
     const [socket] = opened;
     const sent = vi.spyOn(socket!, 'send');
@@ -224,7 +224,7 @@ describe('a WebSocket', () => {
     await Promise.all(writes);
   });
 
-  it('of the SDK is opened again after a plain request, which Chromium needs first if the node asks for a certificate', async () => {
+  it('of the SDK is retried after a plain request, which Chromium needs first if the node asks for a certificate', async () => {
     const fetched = vi.spyOn(globalThis, 'fetch');
     vi.stubGlobal(
       'WebSocket',
@@ -239,7 +239,7 @@ describe('a WebSocket', () => {
     expect(kv.cluster.members).toHaveLength(1);
   });
 
-  it('is closed in good order when the node stops', async () => {
+  it('is closed with status 1000 when the node stops', async () => {
     const { socket, messages, closed } = await openRaw();
     socket.send(helloOf('client'));
     await eventually(() => messages.length > 0, patience);

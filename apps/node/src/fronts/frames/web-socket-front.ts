@@ -18,7 +18,7 @@ export interface WebSocketFrontDependencies extends PageRules {
   readonly frames: Pick<FrameServer, 'take' | 'turnAway'>;
 }
 
-/** For one message. Even a fragment of one byte keeps the whole read of up to 64 KiB in memory with which it arrived. */
+/** Limit per message. Even a fragment of one byte keeps its whole read buffer of up to 64 KiB in memory. */
 const maxFragments = 64;
 
 export class WebSocketFront {
@@ -52,7 +52,7 @@ export class WebSocketFront {
     const { frames } = this.#dependencies;
     const verdict = judgeWebSocket(incoming.headers, this.#dependencies);
     if (verdict instanceof Problem) return frames.turnAway(stream, verdict);
-    // A proxy that passes only some paths must not pass everything by a path that ends like ours.
+    // Match the whole path. Otherwise a client could get full access through a proxy that allows only some paths.
     if (incoming.url?.split('?')[0] !== webSocketPath) {
       const detail = `a node takes WebSockets at ${webSocketPath}: a proxy must remove its prefix from the path`;
       return frames.turnAway(stream, new Problem('NOT_FOUND', detail));

@@ -5,7 +5,7 @@ import type { WebSocket } from 'ws';
 
 /** Proxies close connections that are silent, many of them after a minute. */
 const pingEveryMs = 25_000;
-/** A status of RFC 6455. */
+/** A close code of RFC 6455. */
 const unsupportedData = 1003;
 
 export class WebSocketStream extends Duplex {
@@ -13,7 +13,7 @@ export class WebSocketStream extends Duplex {
   readonly #socket: Duplex;
   readonly #pings: NodeJS.Timeout;
 
-  /** @param webSocket must not answer pings itself @param socket the one below it */
+  /** @param webSocket must not answer pings itself @param socket the socket that carries the WebSocket */
   constructor(webSocket: WebSocket, socket: Duplex) {
     super();
     this.#webSocket = webSocket;

@@ -105,7 +105,7 @@ export function createHttpApp(dependencies: HttpAppDependencies): HttpApp {
   const { starter, loopbackAddresses } = dependencies;
   const mayRead = access === undefined && loopbackAddresses ? readingHosts(origins, loopbackAddresses) : undefined;
   if (mayRead !== undefined) app.use(refuseReboundReads(mayRead));
-  // The relay asks for no token, so a node that requires tokens has none.
+  // The relay checks no token, so it is not installed on a node that requires tokens.
   if (starter !== undefined && access === undefined) app.use(starterPaths, relayToStarter(starter));
   app.use(serveDashboard({ starter }));
   if (origins.length > 0) app.use(allowCrossOrigin(origins, access !== undefined));
@@ -127,7 +127,7 @@ export function createHttpApp(dependencies: HttpAppDependencies): HttpApp {
     callerOf: access === undefined ? () => undefined : authenticatedCaller,
   };
   addKeyRoutes(app, withEntrance);
-  // With `--cors` a middleware adds headers to every answer.
+  // With `--cors` there is no shortcut, because a middleware must add headers to every answer.
   if (origins.length === 0)
     app.shortcut = keyShortcut({ handlers: keyHandlers(withEntrance), access, problemOf, mayRead });
   addKeyspaceRoutes(app, withEntrance);

@@ -21,7 +21,7 @@ function ask(method: string, path: string, options: Partial<RawRequest> = {}): P
   return send({ port: cluster.ports[0] ?? 0, method, path, ...options });
 }
 
-describe('what a request can get wrong', () => {
+describe('an invalid request', () => {
   const longKey = 'x'.repeat(4097);
   const escapedLongKey = '%78'.repeat(4097);
 
@@ -83,7 +83,7 @@ describe('what a request can get wrong', () => {
     expect(response.body.toString()).not.toMatch(/\bat .*\.ts|node_modules|Error:/);
   });
 
-  it('names the methods that there are', async () => {
+  it('gets the allowed methods in the Allow header of a 405', async () => {
     expect((await ask('POST', `${keys}/a`)).headers['allow']).toBe('GET, HEAD, PUT, DELETE, OPTIONS');
     expect((await ask('DELETE', '/metrics')).headers['allow']).toBe('GET, HEAD, OPTIONS');
   });
@@ -104,7 +104,7 @@ describe('what a request can get wrong', () => {
     ['PUT', `${keys}/tried`, 'x'],
     ['DELETE', `${keys}/tried`, undefined],
     ['POST', '/v1/keyspaces/default/batch', '{"operations":[{"type":"put","key":"tried","value":{"text":"x"}}]}'],
-  ])('%s %s with an idempotency key is refused, and says how to try it again', async (method, path, body) => {
+  ])('%s %s with an idempotency key is refused, with advice on safe retries', async (method, path, body) => {
     await ask('PUT', `${keys}/tried`, { body: 'before' });
     const headers = { 'idempotency-key': '0197f3b2-0000-7000-8000-000000000000' };
     const problem = problemOf(await ask(method, path, { headers, ...(body !== undefined && { body }) }));
@@ -113,14 +113,14 @@ describe('what a request can get wrong', () => {
     expect((await ask('GET', `${keys}/tried`)).body.toString()).toBe('before');
   });
 
-  it('a HEAD of nothing says so in its status alone', async () => {
+  it('HEAD of an unknown path gets 404 without a body', async () => {
     const response = await ask('HEAD', '/nothing');
     expect(response.status).toBe(404);
     expect(response.body).toHaveLength(0);
   });
 });
 
-describe('a request that is none', () => {
+describe('malformed HTTP gets problem details', () => {
   async function answerTo(bytes: string): Promise<string> {
     const connection = new RawConnection(cluster.ports[0] ?? 0);
     await connection.write(bytes);
@@ -163,7 +163,7 @@ describe('a request that is none', () => {
   });
 });
 
-describe('a value that is too large', () => {
+describe('the size limit for values', () => {
   const tooLarge = /^HTTP\/1\.1 413 .*"code":"VALUE_TOO_LARGE"/s;
 
   async function begin(headers: readonly string[]): Promise<RawConnection> {
@@ -172,7 +172,7 @@ describe('a value that is too large', () => {
     return connection;
   }
 
-  it('is stored up to the limit and not one byte beyond', async () => {
+  it('accepts a value of exactly 1 MiB, and rejects one byte more', async () => {
     const body = Buffer.alloc(maxValueBytes, 'v');
     expect((await ask('PUT', `${keys}/largest`, { body })).status).toBe(204);
     expect((await ask('GET', `${keys}/largest`)).body.equals(body)).toBe(true);
@@ -181,13 +181,13 @@ describe('a value that is too large', () => {
     expect((await ask('GET', `${keys}/largest`)).body.equals(body)).toBe(true);
   });
 
-  it('is refused by its declared length, before any of it is sent', async () => {
+  it('rejects a large Content-Length before the body is sent', async () => {
     const connection = await begin(['Content-Length: 1048577']);
     await eventually(() => tooLarge.test(connection.text));
     connection.socket.destroy();
   });
 
-  it('is refused in the middle of its chunks, and the client that goes on sending reads the answer', async () => {
+  it('rejects a chunked body midway, and a client that keeps sending can read the answer', async () => {
     const connection = await begin(['Transfer-Encoding: chunked']);
     const chunk = `10000\r\n${'v'.repeat(0x10000)}\r\n`;
     for (let sent = 0; sent < 17; sent += 1) await connection.write(chunk);
@@ -198,13 +198,13 @@ describe('a value that is too large', () => {
     connection.socket.destroy();
   });
 
-  it('is not asked for from a client that waits for `100 Continue` (RFC 9110 §10.1.1)', async () => {
+  it('sends no `100 Continue` for an oversized body (RFC 9110 §10.1.1)', async () => {
     const connection = await begin(['Content-Length: 1048577', 'Expect: 100-continue']);
     await eventually(() => connection.closed);
     expect(connection.text).toMatch(tooLarge);
   });
 
-  it('a fitting one is asked for', async () => {
+  it('sends `100 Continue` for a body within the limit', async () => {
     const connection = await begin(['Content-Length: 1', 'Expect: 100-continue']);
     await eventually(() => connection.text.startsWith('HTTP/1.1 100 Continue\r\n\r\n'));
     await connection.write('x');
@@ -218,7 +218,7 @@ describe('a value that is too large', () => {
     ['PUT', '/v1/keyspaces/no?timeout=0', 400],
     ['GET', '/livez', 200],
     ['PUT', '/nothing', 404],
-  ])('nor is what nobody would read: %s %s', async (method, path, status) => {
+  ])('sends no `100 Continue` for a body that the route would not read: %s %s', async (method, path, status) => {
     const connection = new RawConnection(cluster.ports[1] ?? 0);
     const headers = ['Host: x', 'Content-Length: 1', 'Expect: 100-continue'];
     await withStoppedClock(async () => {
@@ -228,7 +228,7 @@ describe('a value that is too large', () => {
     expect(connection.text).toMatch(new RegExp(`^HTTP/1\\.1 ${status} `));
   });
 
-  it('a request without a body waits for nothing, and its connection goes on', async () => {
+  it('answers a request with Expect and no body at once, and keeps its connection open', async () => {
     const connection = new RawConnection(cluster.ports[1] ?? 0);
     await connection.write('GET /livez HTTP/1.1\r\nHost: x\r\nExpect: 100-continue\r\n\r\n');
     await eventually(() => connection.text.endsWith('alive\n'));
@@ -249,7 +249,7 @@ describe('a value that is too large', () => {
   });
 });
 
-describe('a cluster that cannot', () => {
+describe('a cluster in which two of three replicas do not answer', () => {
   let crippled: TestCluster;
   let ignored = 0;
   beforeAll(async () => {
@@ -305,13 +305,13 @@ describe('a cluster that cannot', () => {
     expect(problemOf(read)).toMatchObject({ code: 'TOO_FEW_REPLICAS', outcome: 'unavailable', needed: 3 });
   });
 
-  it('serves what it can', async () => {
+  it('serves requests with w=1 and r=1', async () => {
     expect((await crippledAsk('PUT', 'b?w=1')).status).toBe(204);
     expect((await crippledAsk('GET', 'b?r=1')).status).toBe(200);
   });
 });
 
-/** A replica that hears everything, gossips, and never does what it is asked. */
+/** Makes a node ignore replica requests. It still receives all other frames, and gossips. */
 function ignoreReplicaRequests({ member }: RunningNode, onIgnored: () => void): void {
   const receive = member.receive.bind(member);
   member.receive = (from, bytes) => {
@@ -355,7 +355,7 @@ describe('a slow client', () => {
   });
 });
 
-it('a connection that sends nothing costs nobody else anything', async () => {
+it('an idle connection does not block other requests', async () => {
   const idle = connect(cluster.ports[0] ?? 0, '127.0.0.1');
   expect((await ask('GET', '/livez')).status).toBe(200);
   idle.destroy();

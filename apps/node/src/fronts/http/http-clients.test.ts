@@ -19,7 +19,7 @@ function ask(method: string, path: string, headers: Record<string, string> = {},
   return send({ port: cluster.ports[0] ?? 0, method, path, headers, ...(body !== undefined && { body }) });
 }
 
-describe('a client that offers another protocol', () => {
+describe('a request with an Upgrade header that the node ignores', () => {
   const offer = 'Host: x\r\nConnection: Upgrade, HTTP2-Settings\r\nUpgrade: h2c\r\nHTTP2-Settings: AAEAAEAA\r\n';
 
   it.each([
@@ -27,7 +27,7 @@ describe('a client that offers another protocol', () => {
     ['WebSocket', 'Host: x\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n'],
     ['frames of a later version', 'Host: x\r\nConnection: Upgrade\r\nUpgrade: kv/2\r\n'],
     ['frames beside a body', 'Host: x\r\nConnection: Upgrade\r\nUpgrade: kv/1\r\n'],
-  ])('%s, is served as ever, with its body, and keeps its connection', async (_, headers) => {
+  ])('is served as HTTP/1.1, with its body, and keeps its connection: %s', async (_, headers) => {
     const connection = new RawConnection(cluster.ports[0] ?? 0);
     await connection.write(`PUT ${keys}/offered HTTP/1.1\r\n${headers}Content-Length: 5\r\n\r\nhel`);
     await connection.write('lo');
@@ -43,7 +43,7 @@ describe('a client that offers another protocol', () => {
 describe('a request with many headers', () => {
   const many = (count: number) => Object.fromEntries(Array.from({ length: count }, (_, n) => [`x-${n}`, '1']));
 
-  it('is refused where some of them would be dropped, and with them a condition of the write', async () => {
+  it('gets 431 above 128 headers, so that no condition of a write is silently dropped', async () => {
     await ask('PUT', `${keys}/many`, {}, 'first');
     const response = await ask('PUT', `${keys}/many`, { ...many(200), 'if-none-match': '*' }, 'second');
     expect(problemOf(response)).toMatchObject({ status: 431, code: 'HEADER_TOO_LARGE' });
@@ -55,8 +55,8 @@ describe('a request with many headers', () => {
   });
 });
 
-describe('a cache before the node', () => {
-  it('has to ask for keys anew, also for what is not there', async () => {
+describe('the Cache-Control header', () => {
+  it('is no-cache for keys, scans and 404 answers', async () => {
     await ask('PUT', `${keys}/cached`, {}, 'x');
     for (const path of [`${keys}/cached`, `${keys}/none`, keys, '/v1/keyspaces/none', '/nothing']) {
       for (const method of ['GET', 'HEAD']) {
@@ -67,7 +67,7 @@ describe('a cache before the node', () => {
 });
 
 describe('OPTIONS', () => {
-  it('names the methods of a path, and answers for the server as a whole', async () => {
+  it('lists the methods of a path, and also answers OPTIONS *', async () => {
     const { status, headers } = await ask('OPTIONS', `${keys}/a`);
     expect([status, headers.allow]).toEqual([204, 'GET, HEAD, PUT, DELETE, OPTIONS']);
     expect((await ask('OPTIONS', '*')).status).toBe(204);
@@ -95,7 +95,7 @@ describe('a web page of another origin', () => {
   };
   const preflight = { 'access-control-request-method': 'PUT', 'access-control-request-headers': 'if-match' };
 
-  it('is told nothing unless it is allowed to ask', async () => {
+  it('gets no CORS headers unless --cors allows its origin', async () => {
     for (const app of [appFor(), appFor(['https://other.example'])]) {
       for (const method of ['GET', 'OPTIONS']) {
         const { headers } = await fetchFrom(app, method, '/livez', preflight);
@@ -104,12 +104,12 @@ describe('a web page of another origin', () => {
     }
   });
 
-  it('changes nothing by what its browser sends without asking first, unless it is allowed to', async () => {
+  it('cannot write with a POST that needs no preflight, unless --cors allows its origin', async () => {
     const headers = { origin: page, 'sec-fetch-site': 'cross-site' };
     for (const path of [`${keys}/visits/increment`, '/v1/keyspaces/strong/batch', '/v1/cluster/plan/pause']) {
       expect(problemOf(await ask('POST', path, headers))).toMatchObject({ status: 403, code: 'ORIGIN_REFUSED' });
     }
-    // To a node on another machine, without TLS, browsers tell only the origin.
+    // For a remote node without TLS, browsers send only `Origin`, and no `Sec-Fetch-Site`.
     expect((await ask('POST', `${keys}/visits/increment`, { origin: page })).status).toBe(403);
     const own = { origin: `http://127.0.0.1:${cluster.ports[0]}` };
     expect((await ask('POST', `${keys}/own/increment`, own)).status).toBe(200);
@@ -120,7 +120,7 @@ describe('a web page of another origin', () => {
     expect((await ask('POST', `${keys}/visits/increment`)).status).toBe(200);
   });
 
-  it('changes nothing after its name was pointed at the node', async () => {
+  it('cannot write by DNS rebinding', async () => {
     const port = cluster.ports[0];
     const from = (name: string) => ({ host: `${name}:${port}`, origin: `http://${name}:${port}` });
     for (const headers of [from('page.example'), { ...from('page.example'), origin: 'null' }]) {
@@ -141,7 +141,7 @@ describe('a web page of another origin', () => {
   it.each([
     [[page, 'https://other.example'], page],
     [['*'], '*'],
-  ])('may ask, and read versions and outcomes, if %j may', async (allowed, told) => {
+  ])('passes the preflight and may read the response headers with --cors %j', async (allowed, told) => {
     const app = appFor(allowed);
     const asked = await fetchFrom(app, 'OPTIONS', `${keys}/a`, preflight);
     expect([asked.status, asked.headers.get('access-control-allow-origin')]).toEqual([204, told]);
@@ -153,11 +153,11 @@ describe('a web page of another origin', () => {
     expect((await fetchFrom(app, 'POST', '/livez')).status).toBe(405);
   });
 
-  describe('on a node that wants certificates', () => {
+  describe('on a node that requires certificates', () => {
     const allow = ['access-control-allow-origin', 'access-control-allow-credentials'];
     const allowed = ({ headers }: Response): (string | null)[] => allow.map((name) => headers.get(name));
 
-    it('has the certificate of its user presented if its origin is named, and reads the same', async () => {
+    it('may send credentials and read all documented headers if --cors names its origin', async () => {
       const app = appFor([page], () => ({ certificate: 'user' }));
       const answer = await fetchFrom(app, 'GET', '/openapi.json');
       expect(allowed(answer)).toEqual([page, 'true']);
@@ -166,7 +166,7 @@ describe('a web page of another origin', () => {
       expect(answer.headers.get('access-control-expose-headers')?.split(',')).toEqual(expect.arrayContaining(names));
     });
 
-    it('is answered whether it may ask though browsers ask that without a certificate', async () => {
+    it('passes the preflight, which browsers send without a certificate', async () => {
       const app = appFor([page], () => {
         throw new Problem('UNAUTHENTICATED', 'who asks?');
       });
@@ -175,7 +175,7 @@ describe('a web page of another origin', () => {
       expect((await fetchFrom(app, 'GET', `${keys}/a`)).status).toBe(401);
     });
 
-    it('gets nothing from `*` that needs a certificate', async () => {
+    it('cannot use the certificate of its user with --cors *', async () => {
       const app = appFor(['*'], () => ({ certificate: 'user' }));
       expect(allowed(await fetchFrom(app, 'GET', '/livez'))[0]).toBe('*');
       const headers = { 'sec-fetch-site': 'cross-site' };
@@ -184,7 +184,7 @@ describe('a web page of another origin', () => {
       }
     });
 
-    it('writes by a token of its own if `*` may ask', async () => {
+    it('may POST with its own token with --cors *', async () => {
       const app = appFor(['*'], () => ({ certificate: 'user' }));
       const headers = { 'sec-fetch-site': 'cross-site', authorization: 'Bearer kv_token' };
       expect((await fetchFrom(app, 'POST', '/livez', headers)).status).toBe(405);
@@ -192,7 +192,7 @@ describe('a web page of another origin', () => {
   });
 });
 
-/** The names of all headers that a description tells of. */
+/** Returns the names of all response headers in an OpenAPI description. */
 function headersIn(description: unknown): string[] {
   if (typeof description !== 'object' || description === null) return [];
   return Object.entries(description).flatMap(([name, part]) =>

@@ -33,13 +33,13 @@ async function serve(app: Pick<HttpApp, 'fetch'>, tls?: ServerTls) {
   return { http, port: (http.server.address() as AddressInfo).port, served, upgraded };
 }
 
-/** Does what Node does when a socket has been idle for its timeout. */
+/** Emits the event that Node emits when a socket has been idle for its timeout. */
 function timeOut(socket: Socket): void {
   expect(socket.timeout).toBe(checkMs);
   socket.emit('timeout');
 }
 
-it('ends a request whose client does not read the answer, and no connection that was upgraded', async () => {
+it('HttpServer closes a connection whose client does not read the answer, but not an upgraded connection', async () => {
   const bytes = 4 * beyondBuffers;
   const { http, port, served, upgraded } = await serve({ fetch: () => new Response(new Uint8Array(bytes)) });
   const frames = new RawConnection(port);
@@ -62,7 +62,7 @@ it('ends a request whose client does not read the answer, and no connection that
   frames.socket.destroy();
 });
 
-it.each(['plain', 'TLS'])('waits for a client that reads slowly: %s', { tags: 'thorough' }, async (kind) => {
+it.each(['plain', 'TLS'])('HttpServer waits for a client that reads slowly: %s', { tags: 'thorough' }, async (kind) => {
   const bytes = 4 * beyondBuffers;
   const certificates = await TestCertificates.create();
   const { certificate: cert, key } = await certificates.member('member');
@@ -84,7 +84,7 @@ it.each(['plain', 'TLS'])('waits for a client that reads slowly: %s', { tags: 't
   expect(read).toBeGreaterThan(bytes);
 });
 
-it('lets a request take its time as long as its client reads', async () => {
+it('HttpServer keeps a slow streaming answer open while its client reads', async () => {
   const { readable, writable } = new TransformStream<Uint8Array, Uint8Array>();
   const { port, served } = await serve({ fetch: () => new Response(readable) });
   const answer = fetch(`http://127.0.0.1:${port}/`).then((response) => response.text());

@@ -1,4 +1,4 @@
-/** A node that has too much under way says so before it takes in more, and goes on with what it has. */
+/** An overloaded node refuses new requests with BUSY before it reads their bodies, and finishes the requests in progress. */
 // @module-tag thorough
 import type { AddressInfo } from 'node:net';
 import { defaultOptions } from '@kv/cluster-node';
@@ -17,10 +17,10 @@ beforeAll(async () => {
 afterAll(() => cluster.close());
 
 const keys = '/v1/keyspaces/default/keys';
-/** With its three copies more than half of what may be under way. */
+/** With its three replicas, a value of this size takes more than half of the request budget. */
 const bytes = 150_000;
 
-/** A write whose body does not come, but for its first byte. */
+/** Starts a write, and sends only the first bytes of its body. */
 async function beginPut(headers: string, first: string): Promise<RawConnection> {
   const connection = new RawConnection(port);
   await connection.write(`PUT ${keys}/slow HTTP/1.1\r\nhost: x\r\n${headers}\r\n\r\n${first}`);
@@ -34,11 +34,11 @@ async function metric(name: string): Promise<number> {
   return Number(new RegExp(`^${name}(?:\\{.*\\})? (.*)$`, 'm').exec(body.toString())?.[1]);
 }
 
-describe('a node with too much under way', () => {
+describe('a node whose request budget is nearly full', () => {
   // A request that is still open would count in the next test.
   afterEach(() => eventually(() => requestBytes() === 0));
 
-  it('refuses a page whose JSON has no room, and sends it once there is room', async () => {
+  it('refuses a scan page whose JSON exceeds the budget, and sends it once there is room', async () => {
     const headers = { 'content-type': 'text/plain' };
     await send({ port, path: `${keys}/zeros`, method: 'PUT', headers, body: Buffer.alloc(200_000) });
     const { admission } = cluster.node(0).member;
@@ -58,7 +58,7 @@ describe('a node with too much under way', () => {
     expect((await send({ port, path })).body.length).toBeGreaterThan(1_200_000);
   });
 
-  it('refuses writes as BUSY, certainly not done and worth another try, until there is room again', async () => {
+  it('refuses writes with BUSY, outcome rejected and Retry-After, until there is room again', async () => {
     const slow = await beginPut(`content-length: ${bytes}`, 'x');
     await eventually(() => requestBytes() > 4 * bytes);
     const counts = (): Promise<number[]> =>
@@ -92,7 +92,7 @@ describe('a node with too much under way', () => {
     slow.socket.destroy();
   });
 
-  it('gets back what requests held that came in a row over a connection which then broke', async () => {
+  it('releases the memory of pipelined requests when their connection breaks', async () => {
     const connection = new RawConnection(port);
     await connection.write(`GET ${keys}/none HTTP/1.1\r\nhost: x\r\n\r\n`.repeat(30));
     await eventually(() => connection.text !== '');
@@ -105,7 +105,7 @@ describe('a node with too much under way', () => {
     await eventually(() => requestBytes() === 0);
   });
 
-  it('lets a batch in that is alone, and counts what its gets bring beyond a page', async () => {
+  it('admits a large batch only if it is alone, and charges the values of its gets to the budget', async () => {
     const path = '/v1/keyspaces/default/batch';
     const value = { text: 'x'.repeat(600_000) };
     const batchOf = (operations: object[]): Promise<Buffer> =>
@@ -134,7 +134,7 @@ describe('a node with too much under way', () => {
     expect(most).toBeGreaterThan(1.5 * 1024 * 1024);
   });
 
-  it('serves small requests meanwhile', async () => {
+  it('still serves small requests', async () => {
     const slow = await beginPut(`content-length: ${bytes}`, 'x');
     await eventually(() => requestBytes() > 4 * bytes);
     expect((await send({ port, path: `${keys}/small`, method: 'PUT', body: 'x' })).status).toBe(204);
@@ -142,14 +142,14 @@ describe('a node with too much under way', () => {
     slow.socket.destroy();
   });
 
-  it('has room again when a client goes away in the midst of its request', async () => {
+  it('releases the memory of a request whose client disconnects midway', async () => {
     const slow = await beginPut(`content-length: ${bytes}`, 'x');
     await eventually(() => requestBytes() > 4 * bytes);
     slow.socket.destroy();
     await eventually(() => requestBytes() === 0);
   });
 
-  it('counts a body of unknown length as it comes', async () => {
+  it('charges a chunked body to the budget as its chunks arrive', async () => {
     const whole = await beginPut(`content-length: ${bytes}`, 'x');
     await eventually(() => requestBytes() > 4 * bytes);
     const chunk = 'x'.repeat(0x10000);
@@ -160,7 +160,7 @@ describe('a node with too much under way', () => {
   });
 });
 
-describe('a client that goes away while the voters are asked for a keyspace', () => {
+describe('a client that disconnects while the node asks the voters for an unknown keyspace', () => {
   const log = { info: () => undefined, warn: () => undefined, error: () => undefined };
   let http: HttpServer;
   let open: number;
@@ -187,7 +187,7 @@ describe('a client that goes away while the voters are asked for a keyspace', ()
     ['GET', 'late-get', '/keys/x', 'x: x'],
     ['GET', 'late-scan', '/keys', 'x: x'],
     ['POST', 'late-batch', '/batch', `content-length: ${bytes}`],
-  ])('holds nothing any more: %s in %s', async (method, keyspace, rest, header) => {
+  ])('holds no memory afterwards: %s in %s', async (method, keyspace, rest, header) => {
     const { member } = cluster.node(0);
     const held: Parameters<typeof member.refreshTopology>[0][] = [];
     const asking = vi.spyOn(member, 'refreshTopology').mockImplementation((done) => void held.push(done));
@@ -205,7 +205,7 @@ describe('a client that goes away while the voters are asked for a keyspace', ()
   });
 });
 
-it('event streams hold none of the memory for requests, and give their own back', async () => {
+it('event streams use the watch budget instead of the request budget, and release it when they close', async () => {
   const watchBytes = () => cluster.node(0).member.admission.watchBytes;
   const streams = Array.from({ length: 100 }, () => new RawConnection(port));
   for (const stream of streams) await stream.write('GET /v1/keyspaces/default/watch/k HTTP/1.1\r\nhost: x\r\n\r\n');

@@ -21,13 +21,13 @@ export function refusalOf({ headers, rawHeaders, httpVersion }: IncomingMessage)
   return new Problem('EXPECTATION_FAILED', 'a request can expect 100-continue, and nothing else');
 }
 
-/** Listens to `connect`: a node is no proxy. */
+/** The listener for the `connect` event. A node is not a proxy. */
 export function refuseTunnel(_incoming: IncomingMessage, socket: Duplex): void {
   socket.on('error', () => undefined);
   writeProblem(socket, new Problem('METHOD_NOT_ALLOWED', 'a node opens no connections for others'));
 }
 
-/** Listens to `clientError`: the bytes are not a valid request. */
+/** The listener for the `clientError` event: the bytes are not a valid request. */
 export function refuseUnreadable(error: NodeJS.ErrnoException, socket: Duplex): void {
   if (error.code === 'ECONNRESET' || !socket.writable) socket.destroy();
   else writeProblem(socket, problemOf(error.code));

@@ -22,7 +22,7 @@ export function stallWatch(checkMs: number): (socket: Socket) => void {
 /** Internal fields of Node.js. They are not documented, but nothing else tells how much of a long write has left. */
 interface Handle {
   readonly writeQueueSize?: number;
-  /** With TLS: the connection that is encrypted. */
+  /** With TLS: the handle of the underlying TCP connection. */
   readonly _parent?: Handle;
 }
 

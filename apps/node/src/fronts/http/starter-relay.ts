@@ -10,7 +10,7 @@ import { refuseForeignPages, refuseReboundPages } from './foreign-pages.ts';
 
 export const starterPaths = '/ui/try-it/*';
 
-/** Only this node's own page may press a button: `--cors` opens the data to other pages, but not the processes. */
+/** Only this node's own page may press a button: `--cors` lets other pages access data, but not control processes. */
 export function relayToStarter(starter: string): MiddlewareHandler {
   const relay: MiddlewareHandler<{ Bindings: HttpBindings }> = async ({ req: { method, path }, env }) => {
     const button = /^\/ui\/try-it\/((?!v1\/)[\w/-]+)$/.exec(path)?.[1];

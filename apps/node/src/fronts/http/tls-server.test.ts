@@ -20,7 +20,7 @@ let answer: () => void;
 let failures: (string | undefined)[];
 let dialed: RawConnection[];
 
-/** By default, no handshake times out before its test does. */
+/** The default handshake timeout is longer than any test. */
 async function serve(handshakeTimeout = 600_000): Promise<void> {
   failures = [];
   dialed = [];
@@ -60,13 +60,13 @@ async function ask(): Promise<RawConnection> {
   return connection;
 }
 
-it('knows which connections are in use, and closes one that has not even greeted', async () => {
+it('at the connection limit, the TLS server evicts a connection without a handshake, and keeps those with requests', async () => {
   await serve();
   const asking = await ask();
   await eventually(() => http.requests === 1);
   const silent = dial();
   await new Promise((resolve) => http.server.once('connection', resolve));
-  // In this process, so that the time to ask is certainly over.
+  // The server runs in this process, so the silent connection's grace period is certainly over after this wait.
   await new Promise((resolve) => setTimeout(resolve, 100));
   const next = await ask();
   await eventually(() => silent.closed && http.requests === 2);
@@ -77,7 +77,7 @@ it('knows which connections are in use, and closes one that has not even greeted
   expect(next.closed).toBe(false);
 });
 
-it('answers a request that is not encrypted, and ends what is no greeting at all', async () => {
+it('the TLS server answers plain HTTP with TLS_REQUIRED, and closes a connection that sends garbage', async () => {
   await serve();
   const plain = dial();
   await plain.write(request);
@@ -88,7 +88,7 @@ it('answers a request that is not encrypted, and ends what is no greeting at all
   expect([noise.text.includes('HTTP'), failures[0], failures.length]).toEqual([false, 'ERR_SSL_HTTP_REQUEST', 2]);
 });
 
-it('does not wait for a handshake that does not come', async () => {
+it('the TLS server closes a silent connection after the handshake timeout', async () => {
   await serve(100);
   const silent = dial();
   await eventually(() => silent.closed);

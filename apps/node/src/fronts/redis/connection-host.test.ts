@@ -17,7 +17,7 @@ function startNode() {
   return { admission, connect, read };
 }
 
-it('a reply grows beyond the request budget up to its limit, and other connections are served meanwhile', () => {
+it('ConnectionHost lets a reply exceed the request budget up to its limit, and other connections are still served', () => {
   const { admission, read } = startNode();
   const large = read();
   for (let step = 0; step < 64; step++) large.grow(maxBytes / 64);
@@ -42,7 +42,7 @@ it('a second large reply is refused until the first one was sent, also across a 
   expect(admission.heldBytes).toBe(0);
 });
 
-it('a thousand connections have room for a reply of 100 kB each', () => {
+it('a thousand connections can each hold a reply of 100 kB', () => {
   const { admission, read } = startNode();
   const reads = Array.from({ length: 1000 }, () => read());
   for (const each of reads) each.grow(100_000);

@@ -10,7 +10,7 @@ import { ConnectionMemory, type Overflow } from './connection-memory.ts';
 import { keyspaceOf, type RedisMember } from './keyspace-store.ts';
 import { asReplyError } from './refusals.ts';
 
-/** The commands of a connection may add this much without the budget, so that a crowd can read one hot key at once. */
+/** The commands of a connection may use this much without charging the budget, so that many clients can read one hot key at once. */
 const freeBytes = 128 * 1024;
 /** A command that reads and replaces one value needs no more than this. */
 const largeCommandBytes = 2 * 1024 * 1024;

@@ -6,7 +6,7 @@
 import type { ClientBudget } from '@kv/cluster-node';
 import { BudgetShare } from '@kv/cluster-node/internal';
 
-/** All connections of a node share one. */
+/** The memory beyond the request budget. All connections of a node share one overflow. */
 export interface Overflow {
   readonly maxBytes: number;
   user?: ConnectionMemory | undefined;
@@ -17,7 +17,7 @@ export class ConnectionMemory {
   readonly #overflow: Overflow;
   readonly #maxShareBytes: number;
   #share: BudgetShare;
-  /** In the share and in the overflow together. */
+  /** The bytes in the share and in the overflow together. */
   #bytes = 0;
 
   constructor(budget: ClientBudget, maxShareBytes: number, overflow: Overflow) {

@@ -89,7 +89,7 @@ const onHashes = fc.oneof(
   line(of('HGETALL', 'HKEYS', 'HVALS', 'HLEN', 'TYPE', 'PEXPIRETIME'), hash),
   line('HINCRBY', hash, field, integer),
   line('HINCRBYFLOAT', hash, field, fc.oneof(float, float, integer)),
-  // These counts leave nothing to chance but the order.
+  // With these counts only the order of the reply is random.
   line('HRANDFIELD', hash, of('0', '99', 'x'), some(of('WITHVALUES'), 0, 1)),
   line(
     'HSCAN',
@@ -204,7 +204,7 @@ const step = fc.oneof(
   { weight: 2, arbitrary: transaction },
 );
 
-/** The lists whose order Redis leaves open, with the number of items that belong together. */
+/** For replies whose order Redis does not define, returns how many items form one group. Otherwise undefined. */
 function groupSize([name = '', ...args]: readonly string[], list: readonly RawReply[]): number | undefined {
   if (['KEYS', 'HKEYS', 'HVALS', 'SCAN'].includes(name)) return 1;
   if (name === 'HRANDFIELD') return args.includes('WITHVALUES') && !Array.isArray(list[0]) ? 2 : 1;
@@ -212,7 +212,7 @@ function groupSize([name = '', ...args]: readonly string[], list: readonly RawRe
   return name === 'HGETALL' ? 2 : undefined;
 }
 
-/** Keeps what must be equal: the code and the first words of an error, and keys and fields in any order. */
+/** Normalises a reply for comparison: keeps only the first words of an error, and sorts keys and fields. */
 function comparable(reply: RawReply, words: readonly string[], queued: readonly string[][] = []): RawReply {
   const isScript = words[0]?.startsWith('EVAL') === true;
   if (isScript && Array.isArray(reply)) return reply.map((item) => comparable(item, words));
@@ -241,10 +241,10 @@ function withTimesOf(
   return differenceMs < toleranceMs / 10 ? theirs : ours;
 }
 
-/** The errors that the reference lists for what the interpreter cannot compute as Redis does. */
+/** The documented errors for scripts whose result our interpreter cannot reproduce. */
 const listedError = /unsupported in (struct|cmsgpack) here|excessively sparse array/;
 
-describe.skipIf(!hasRedis)('beside a real Redis (needs redis-server 8.4 or later)', () => {
+describe.skipIf(!hasRedis)('compared with a real Redis (needs redis-server 8.4 or later)', () => {
   let cluster: TestCluster;
   let redis: ReturnType<typeof spawn>;
   let redisPort = 0;
@@ -330,7 +330,7 @@ describe.skipIf(!hasRedis)('beside a real Redis (needs redis-server 8.4 or later
       const steps = fc.sample(step, { seed, numRuns: isSoak ? 30_000 : 1500 });
       const differences: unknown[] = [];
       for (let at = 0; at < steps.length && differences.length < 10; at += 10) {
-        // Each pipeline ends with what the keys hold. A watch over two databases is a listed difference, and so is a
+        // Each pipeline ends by reading the keys. It avoids three documented differences: a watch over two databases, a
         // command after a refused SELECT, and a watched key that is set with a time in the past.
         const drawn = steps
           .slice(at, at + 10)

@@ -58,7 +58,7 @@ export class KeyspaceStore implements Store<Version> {
   readonly keyspace: string;
   readonly maxKeyBytes: number = maxKeyBytes;
   readonly maxValueBytes: number = defaultOptions.maxValueBytes;
-  /** Half, so that wrong clocks do not matter. */
+  /** Half of the purge delay, as a margin for clock errors. */
   readonly deletionsKeptMs: number = defaultOptions.purgeAfterMs / 2;
   readonly #member: RedisMember;
   readonly #gathered: GatheredReads;
@@ -91,7 +91,7 @@ export class KeyspaceStore implements Store<Version> {
     const { entrance } = this.#member;
     const known = entrance.topology.keyspace(this.keyspace);
     if (known !== undefined && known.conflict !== 'siblings') return undefined;
-    // Tools look into all databases, which must not create them. So a scan creates only database 0.
+    // Tools scan all databases, and that must not create their keyspaces. So a scan creates only database 0.
     const creates = mayCreate && (kind !== 'scan' || this.keyspace === redisKeyspaces[0]);
     const open = (): Promise<void> => openKeyspace(this.#member, this.keyspace, creates, guard?.caller).catch(refuse);
     if (!creates) return open();
@@ -212,7 +212,7 @@ export class KeyspaceStore implements Store<Version> {
     );
   }
 
-  /** The member stamps the change and repeats its steps. A new try would have a new stamp, so an unknown outcome is final. */
+  /** The member stamps the change and retries its steps. A retry here would get a new stamp, so an unknown outcome is final. */
   #commitAtomically(parts: readonly AtomicPart[], options: RequestOptions): Promise<boolean> {
     const { tenant, transaction, arrivedAt } = options;
     const request = {
@@ -237,7 +237,7 @@ export class KeyspaceStore implements Store<Version> {
     );
   }
 
-  /** Writes to an eventual keyspace. It is retried only if it has not started: hints bring it to owners that missed it. */
+  /** Writes to an eventual keyspace. The write is retried only if it has not started: hints carry it to owners that missed it. */
   async #write(key: Uint8Array, to: Write, options: RequestOptions): Promise<boolean> {
     const { tenant, arrivedAt } = options;
     const { entrance } = this.#member;
@@ -253,7 +253,7 @@ export class KeyspaceStore implements Store<Version> {
   }
 }
 
-/** Each key of an atomic request takes rounds of its own, so it adds to the time that the request may take. */
+/** Extends the timeout for each key, because each key of an atomic request needs its own rounds. */
 function inBulk(keys: number, baseMs: number): { readonly bulk: true; readonly timeoutMs: number } {
   return { bulk: true, timeoutMs: baseMs + keys * msForEachKey };
 }

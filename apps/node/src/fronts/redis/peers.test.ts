@@ -8,11 +8,11 @@ it.each([
   ['10.1.0.1', 'kv-1:7400', false, '10.1.0.1:6379'],
   ['10.1.0.1', 'kv-1:7400', true, 'kv-1:6379'],
   ['127.0.0.1', 'kv-1:7400', true, undefined],
-])('a Redis port on %s of the node %s (TLS: %s) is named as %s', (host, own, hasTls, address) => {
+])('publicRedisAddress for a Redis port on %s of the node %s (TLS: %s) returns %s', (host, own, hasTls, address) => {
   expect(publicRedisAddress({ host, port: 6379, isLoopback: host === '127.0.0.1' }, own, hasTls)).toBe(address);
 });
 
-/** The first state is that of this node. `cut off` is a member that is heard, but hears no majority. So is `local`, but its data centre serves. */
+/** The first state is this node's. `cut off`: alive, but hears no majority. `local`: the same, but its data centre serves the keyspace. */
 function viewOf(isServing: boolean, ...states: string[]) {
   const members = states.map((state, index) => ({
     ...{ id: `${index}`, name: `node-${index}`, generation: 1, voter: index < 3 },
@@ -30,12 +30,12 @@ function viewOf(isServing: boolean, ...states: string[]) {
   return { up: peers.map(({ isUp }) => isUp), canJudge };
 }
 
-it('a peer is up unless it is down or cut off', () => {
+it('viewPeers reports a peer as up unless it is down or cut off', () => {
   expect(viewOf(true, 'alive', 'alive', 'suspect', 'down', 'cut off').up).toEqual([true, true, false, false]);
   expect(viewOf(false, 'cut off', 'down', 'down', 'down', 'cut off').up).toEqual([false, false, false, false]);
 });
 
-it('the peers of a cluster that has lost only its voters stay up', () => {
+it('viewPeers reports peers as up if the cluster has lost only its voters', () => {
   const view = viewOf(true, 'cut off', 'down', 'down', 'cut off', 'cut off');
   expect(view).toEqual({ up: [false, false, true, true], canJudge: true });
 });
@@ -45,7 +45,7 @@ it('with local levels, a peer is up if its data centre serves the keyspace', () 
   expect(view).toEqual({ up: [false, false, false, true, false], canJudge: true });
 });
 
-it('a node that is losing all its links reports no failure of others', () => {
+it('viewPeers sets canJudge to false if this node hears no majority', () => {
   expect(viewOf(true, 'alive', 'down', 'suspect').canJudge).toBe(false);
   expect(viewOf(true, 'alive', 'down', 'alive').canJudge).toBe(true);
 });

@@ -7,12 +7,12 @@ import type { RedisMember } from './keyspace-store.ts';
 
 export interface PeerView {
   readonly peers: readonly Peer[];
-  /** False if this node hears too few others to know whether they have failed, or it is cut off itself. A data centre that serves can judge. */
+  /** False if this node hears too few others to tell their failure from its own isolation. True if its data centre serves the keyspace. */
   readonly canJudge: boolean;
 }
 
 /**
- * Returns the address that the other nodes name for this one. Undefined if their clients cannot reach it.
+ * Returns the Redis address of this node that other nodes give to their clients. Undefined if those clients cannot reach it.
  * @param ownAddress where the members reach this node. With TLS, its certificate names that host
  */
 export function publicRedisAddress(listening: ListenAddress, ownAddress: string, hasTls: boolean): string | undefined {

@@ -10,7 +10,7 @@ import { KeyspaceStore } from './keyspace-store.ts';
 
 const error = (pattern: RegExp): unknown => expect.stringMatching(pattern);
 
-describe('three nodes', () => {
+describe('three nodes with Redis ports', () => {
   let cluster: TestCluster;
   beforeAll(async () => {
     cluster = await TestCluster.start({ redisDatabases: '1=default,2=missing' });
@@ -67,7 +67,7 @@ describe('three nodes', () => {
     expect((await read()).slice(0, 2)).toEqual([connections + 1, commands + 3]);
   });
 
-  it('name each other as Sentinels', async () => {
+  it('list each other in SENTINEL SENTINELS', async () => {
     using client = open(1);
     const ports = async () => ((await client.send('SENTINEL', 'SENTINELS', 'any')) as string[][]).map((all) => all[5]);
     await eventually(async () => (await ports()).length === 2);
@@ -93,7 +93,7 @@ describe('three nodes', () => {
     for (const client of clients) client.socket.destroy();
   });
 
-  it('let EXPIRE claim a turn when it keeps losing against INCR', async () => {
+  it('set wantsTurn for an EXPIRE that keeps conflicting with INCR', async () => {
     using limiter = open(0);
     using rival = open(1);
     await rival.run('INCR rate');
@@ -178,7 +178,7 @@ describe('three nodes', () => {
     expect(replies.slice(-2)).toEqual(['nil array', 'nil']);
   });
 
-  it('refuse in an eventual keyspace what needs a strong one', async () => {
+  it('refuse commands that need a strong keyspace in an eventual one', async () => {
     using client = open();
     const refused = error(/^-ERR unsupported in a database that is only eventually/);
     const replies = await client.run('SELECT 1', 'SET a 1', 'GET a', 'INCR a', 'SET a 2 NX', 'MSET a 1 b 2', 'DEL a b');
@@ -186,7 +186,7 @@ describe('three nodes', () => {
     expect(await client.run('SELECT 2', 'GET a')).toEqual(['+OK', error(/keyspace missing, which does not exist/)]);
   });
 
-  it('finish a scan whose every page asks another node', { tags: 'thorough' }, async () => {
+  it('complete a SCAN that fetches each page from another node', { tags: 'thorough' }, async () => {
     const clients = [0, 1, 2].map(open);
     const keys = Array.from({ length: 250 }, (_, index) => `scan:{one}${index}`);
     expect(await clients[0]!.run(...keys.map((key) => `SET ${key} 1`))).toEqual(keys.map(() => '+OK'));
@@ -201,7 +201,7 @@ describe('three nodes', () => {
     for (const client of clients) client.socket.destroy();
   });
 
-  it('refuse more keys than an atomic change has, and write none of them', async () => {
+  it('reject an MSET of more than 1024 keys, and write nothing', async () => {
     using client = open();
     const pairs = Array.from({ length: 1025 }, (_, index) => `many:${index} 1`);
     expect(await client.run(`MSET ${pairs.join(' ')}`, 'GET many:0')).toEqual([error(/^-ERR .*1024 keys/), 'nil']);

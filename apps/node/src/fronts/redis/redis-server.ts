@@ -52,11 +52,11 @@ export class RedisServer {
   readonly #scripts: Scripts | undefined;
   readonly #overflow: Overflow;
   readonly #checkTimer: NodeJS.Timeout;
-  /** The keyspaces for which this node has named itself to a client of Sentinel, since it last could not serve them. */
+  /** The keyspaces for which this node has told a Sentinel client that it is the master. Removed when it cannot serve them. */
   readonly #announced = new Set<string>();
   /** Set while the node serves. */
   #open: Opened | undefined;
-  /** By keyspace. All connections share them until the next check. */
+  /** The view of the peers, by keyspace. All connections share it until the next check. */
   readonly #peerViews = new Map<string, PeerView>();
   #connectionsReceived = 0;
   #commandsOfClosed = 0;
@@ -126,7 +126,7 @@ export class RedisServer {
     const { member, name, databases } = this.#open;
     const { gate, limiter, log } = this.#dependencies;
     const host = new ConnectionHost(member, socket, gate, this.#overflow);
-    // A stranger must not be able to protect its connection from the limiter.
+    // An unauthenticated client must not be able to protect its connection from the limiter.
     let isProtected = false;
     const onBusy = (isBusy: boolean): void => {
       if (isProtected) limiter.end(socket);
@@ -175,9 +175,9 @@ export class RedisServer {
     return view;
   }
 
-  /** A node that is losing its links sees the others fail. It must not call their clients to itself. */
+  /** Only a node that can judge publishes events. An isolated node sees all others fail, and must not attract their clients. */
   #publishEvents(): void {
-    // Only clients of Sentinel make the first view, so a node that has none does no work here.
+    // Only Sentinel clients create views, so a node without such clients does no work here.
     if (this.#peerViews.size === 0) return;
     this.#peerViews.clear();
     if (this.#open === undefined) return;

@@ -5,7 +5,7 @@ import { ReadTooLarge, ReplyError } from '@kv/resp';
 import { describeFullDisks, failedForDiskSpace } from '@kv/wire/internal';
 import { Problem } from '../../base/problem-details.ts';
 
-/** Some clients repeat a command after `TRYAGAIN`, so only errors after which nothing was changed may have it. */
+/** Some clients retry a command after `TRYAGAIN`, so use it only for errors after which nothing was changed. */
 const codes: Readonly<Record<string, string>> = {
   BUSY: 'TRYAGAIN',
   NOT_READY: 'TRYAGAIN',
@@ -21,7 +21,7 @@ export function asReplyError(error: unknown): unknown {
   return new ReplyError(`${error.message} (${error.code})`, codes[error.code], { cause: error });
 }
 
-/** For the failure of a read. */
+/** Rethrows the error of a read, with ANSWER_TOO_LARGE converted to `ReadTooLarge`. */
 export function markTooLarge(error: unknown): never {
   const isTooLarge = error instanceof RequestError && error.code === 'ANSWER_TOO_LARGE';
   throw isTooLarge ? new ReadTooLarge(`${error.message} (${error.code})`, undefined, { cause: error }) : error;

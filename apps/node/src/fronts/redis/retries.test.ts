@@ -23,12 +23,12 @@ async function playUntil(retryUntil: number, ...outcomes: string[]) {
 
 const play = (...outcomes: string[]) => playUntil(Infinity, ...outcomes);
 
-it('keeps the stamp once a try may have been applied', async () => {
+it('changeOnce reuses the stamp once a try may have been applied', async () => {
   expect(await play('unavailable busy', 'unknown deadline', 'applied')).toEqual(['applied', 1, 2, 2]);
   expect(await play('unknown forgotten', 'conflict')).toEqual(['conflict', 1, 2]);
 });
 
-it('never says that nothing was changed after a try that may have been applied', async () => {
+it('changeOnce reports UNKNOWN, never TRYAGAIN, after a try that may have been applied', async () => {
   const later = ['unavailable busy', 'unknown forgotten', 'refused'];
   for (const [code, ...stamps] of await Promise.all(later.map((outcome) => play('unknown deadline', outcome)))) {
     expect([code, new Set(stamps)]).toEqual(['UNKNOWN', new Set([1])]);
@@ -39,7 +39,7 @@ it('never says that nothing was changed after a try that may have been applied',
 it.each([
   ['unavailable', 'OOM'],
   ['unknown', 'UNKNOWN'],
-])('names full disks as the cause of a change that is %s', async (outcome, code) => {
+])('changeOnce names full disks as the cause of a change that is %s', async (outcome, code) => {
   const full = { answer: 'refused', reason: 'DISK_FULL' };
   const result = { outcome, reason: 'too-few-replicas', receipt: { needed: 2, replicas: [full, full] } };
   const stamp = async () => ({ ms: 1, counter: 0, actor: '' });
@@ -48,7 +48,7 @@ it.each([
   await expect(changed).rejects.toThrow('the disks of 2 replicas are full');
 });
 
-it('tries again on a busy node for two seconds, and with many keys until the deadline of the command', async () => {
+it('retry repeats after BUSY for two seconds, or with many keys until the deadline of the command', async () => {
   const now = vi.spyOn(performance, 'now');
   onTestFinished(() => now.mockRestore());
   const triesOf = async (keys: number) => {
@@ -61,13 +61,13 @@ it('tries again on a busy node for two seconds, and with many keys until the dea
   expect([await triesOf(2), await triesOf(200)]).toEqual([2, 4]);
 });
 
-it('counts the wait for a turn, and passes on the time that is left', async () => {
+it('retry subtracts the time already waited from maxWaitMs', async () => {
   const now = vi.spyOn(performance, 'now').mockReturnValue(1500);
   onTestFinished(() => now.mockRestore());
   expect(await retry(async (maxWaitMs) => maxWaitMs, { waitsSince: 0 })).toBe(500);
 });
 
-it('lets a command wait for a busy node for as long as its pipeline advances', async () => {
+it('retry keeps repeating after BUSY while other commands of the pipeline are served', async () => {
   let tries = 0;
   const now = vi.spyOn(performance, 'now').mockImplementation(() => 1500 * tries);
   onTestFinished(() => now.mockRestore());
@@ -80,11 +80,11 @@ it('lets a command wait for a busy node for as long as its pipeline advances', a
   expect(tries).toBe(21);
 });
 
-it('does not retry after the deadline of the command', async () => {
+it('changeOnce does not retry after the deadline of the command', async () => {
   expect(await playUntil(0, 'unavailable busy', 'applied')).toEqual(['TRYAGAIN', 1]);
 });
 
-it('retries a write with an unknown outcome once after the deadline', async () => {
+it('changeOnce retries a write with an unknown outcome once after the deadline', async () => {
   expect(await playUntil(0, 'unknown deadline', 'applied')).toEqual(['applied', 1, 1]);
   expect(await playUntil(0, 'unknown deadline')).toEqual(['UNKNOWN', 1, 1]);
 });

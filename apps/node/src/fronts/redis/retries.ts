@@ -65,7 +65,7 @@ function isBusy(error: unknown): boolean {
   return error instanceof RequestError && error.code === 'BUSY';
 }
 
-/** A Redis client does not repeat a command that was refused as `BUSY`. While the node does, the client waits and sends less. */
+/** Makes `BUSY` retryable until `until`, because Redis clients do not retry it. The waiting client also sends less meanwhile. */
 function refuseUnlessBusy(error: unknown, until: number): ReplyError {
   const replied = asReplyError(error);
   if (isBusy(error) && replied instanceof ReplyError && performance.now() < until) return replied;

@@ -55,6 +55,6 @@ it('SCAN finds every key although the partitions split between its pages', async
   }
   expect((await atOneNode.readRest()).sort()).toEqual([...all].sort());
   expect((await inOneTag.readRest()).sort()).toEqual([...tagged].sort());
-  // A node that did not make the cursor may repeat keys.
+  // Another node than the one that issued the cursor may repeat keys.
   expect(new Set(await atTwoNodes.readRest())).toEqual(new Set(spread));
 });

@@ -27,7 +27,7 @@ async function countAtAllNodes(calls: number, ...keys: string[]) {
 }
 const countsUpTo = (length: number) => Array.from({ length }, (_, index) => `:${index + 1}`).sort();
 
-it('the callers of one key take turns at three nodes, and none loses an update', async () => {
+it('concurrent scripts on one key at three nodes all succeed, and lose no update', async () => {
   // A caller gives up after 5 s, which a busy machine can take for its turn. So the clock of the nodes runs slower.
   const now = performance.now.bind(performance);
   const startedAt = now();
@@ -36,7 +36,7 @@ it('the callers of one key take turns at three nodes, and none loses an update',
   expect((await countAtAllNodes(5, 'hot')).sort()).toEqual(countsUpTo(105));
 });
 
-// Like transactions, scripts for several keys claim no turn at the owners. So one may be told to try again.
+// Like transactions, scripts for several keys claim no turn at the owners. So a script may get TRYAGAIN.
 it('a script for two keys loses no update', async () => {
   const counts = (await countAtAllNodes(3, 'left', 'right')).filter((reply) => !reply.startsWith('-TRYAGAIN'));
   expect(counts.sort()).toEqual(countsUpTo(counts.length));

@@ -7,7 +7,7 @@ import { expect, it, onTestFinished } from 'vitest';
 import { RespClient } from '../../testing/resp-client.ts';
 import { eventually, TestCluster } from '../../testing/test-cluster.ts';
 
-it('ioredis and node-redis change to another node when theirs hangs, and when it stops', async () => {
+it('ioredis and node-redis fail over when their node hangs, and when it stops', async () => {
   const cluster = await TestCluster.start({ redisDatabases: '0=redis' });
   const sentinels = cluster.redisPorts.map((port) => ({ host: '127.0.0.1', port }));
   const ioredis = new Redis({ sentinels, name: 'mymaster', db: 3 }).on('error', () => undefined);

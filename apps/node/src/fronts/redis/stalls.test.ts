@@ -39,7 +39,7 @@ it.each([
   { input: 'PIN', reads: true, reason: 'slow-request' },
   { input: '*2\r\n$4\r\n', reads: true, reason: 'slow-request' },
   { input: 'PING\r\n', reads: false, reason: 'unread' },
-])('closes a connection after 30 s as $reason (%#)', async ({ input, reads, reason }) => {
+])('RedisServer closes a stalled connection after 30 s as $reason (%#)', async ({ input, reads, reason }) => {
   const { socket, countClosing, sendAndWait } = connect({ reads });
   await sendAndWait(input, 29);
   expect(socket.destroyed).toBe(false);
@@ -48,7 +48,7 @@ it.each([
   expect(countClosing.mock.calls).toEqual([[reason]]);
 });
 
-it('keeps a connection that completes a command every 20 s, and one that is idle', async () => {
+it('RedisServer keeps a connection that completes a command every 20 s, and an idle connection', async () => {
   const { socket, sendAndWait } = connect({ reads: true });
   for (const text of ['PI', 'NG\r\nPI', 'NG\r\nPI']) await sendAndWait(text, 20);
   await sendAndWait('NG\r\n', 3600);

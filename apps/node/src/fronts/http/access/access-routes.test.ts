@@ -4,7 +4,7 @@ import { beforeEach, expect, it } from 'vitest';
 import { drawToken } from '../../../security/tokens.ts';
 import { createHttpApp } from '../app.ts';
 
-/** By the clocks of the other members: that of this node is far from it. */
+/** The cluster's time, which is far from this node's own clock. */
 const nowMs = Date.UTC(2000, 0);
 const hourMs = 3_600_000;
 const { text: token, entry } = drawToken(nowMs);
@@ -40,14 +40,14 @@ async function ask(method: string, path: string, body: object = {}): Promise<Res
   return app.fetch(new Request(`http://x${url}`, { method }), { incoming });
 }
 
-it('tokens begin and end by the clocks of all members', async () => {
+it("the creation and expiry times of a token use the cluster's time, not the node's clock", async () => {
   const made: unknown = await (await ask('POST', '', { name: 'web', ttl: '1h' })).json();
   expect(made).toMatchObject({ created: '2000-01-01T00:00:00.000Z', expires: '2000-01-01T01:00:00.000Z' });
   expect((await ask('POST', `/${entry.id}/rotate`)).status).toBe(201);
   expect(changes[1]).toMatchObject({ kind: 'rotate', to: { createdMs: nowMs }, untilMs: nowMs + hourMs });
 });
 
-it('no token is made that is never valid, and one may end at once when it is replaced', async () => {
+it('a token with a ttl of 0 is rejected, but a rotation with an overlap of 0 is accepted', async () => {
   const answer = await ask('POST', '', { name: 'web', ttl: '0s' });
   expect([answer.status, await answer.text()]).toEqual([
     400,
@@ -56,7 +56,7 @@ it('no token is made that is never valid, and one may end at once when it is rep
   expect((await ask('POST', `/${entry.id}/rotate`, { overlap: '0s' })).status).toBe(201);
 });
 
-it('a whole token stands for its id', async () => {
+it('DELETE /v1/access accepts a whole token in place of its id', async () => {
   expect((await ask('DELETE', `/${token}`)).status).toBe(204);
   expect(changes).toEqual([{ kind: 'revoke', id: entry.id }]);
 });

@@ -1,4 +1,4 @@
-/** `GET /v1/whoami`: what the caller may do, so that a program can offer only that. */
+/** `GET /v1/whoami`: the caller's permissions, so that a program can offer only the allowed actions. */
 import type { HttpBindings } from '@hono/node-server';
 import type { Hono } from 'hono';
 import { describeRoute } from 'hono-openapi';

@@ -36,7 +36,7 @@ async function activity(query = '?samples=true', more?: Partial<RawRequest>): Pr
   return JSON.parse(body.toString()) as ClusterActivity;
 }
 
-it('one node answers for all members, with the requests over HTTP and those of the SDK', async () => {
+it('GET /v1/cluster/activity reports on all members, and counts requests from HTTP and from the SDK', async () => {
   const token = await tokenFor({ admin: true });
   const client = await connect({ nodes: [`127.0.0.1:${cluster.ports[0]}`], tls: { ca }, token });
   let answer!: ClusterActivity;
@@ -95,14 +95,14 @@ it.each([
   expect([...new Set(rows.flatMap(({ key }) => key ?? []))]).toEqual(expected);
 });
 
-it('refuses a token without the right to metrics, and unknown parameters', async () => {
+it('GET /v1/cluster/activity rejects a token without the metrics permission, and invalid parameters', async () => {
   const holder = withToken(await tokenFor({ allow: [{ verbs: ['get', 'scan'] }] }));
   expect(problemOf(await ask('GET', '/v1/cluster/activity', holder))).toMatchObject({ code: 'FORBIDDEN' });
   expect(problemOf(await ask('GET', '/v1/cluster/activity?samples=1'))).toMatchObject({ code: 'INVALID_PARAMETER' });
   expect(problemOf(await ask('GET', '/v1/cluster/activity?keys=true'))).toMatchObject({ code: 'UNKNOWN_PARAMETER' });
 });
 
-it('the history has the requests of all members, or of one', async () => {
+it('GET /v1/cluster/history reports the requests of all members, or of one', async () => {
   const holder = withToken(await tokenFor({ metrics: true }));
   const history = async (query = '') =>
     historySchema.parse(JSON.parse((await ask('GET', `/v1/cluster/history?span=5m${query}`, holder)).body.toString()));
@@ -120,7 +120,7 @@ it('the history has the requests of all members, or of one', async () => {
   await vi.waitFor(check, { interval: 500 });
 });
 
-it('the history refuses a token without the right to metrics, another span, and an unknown member', async () => {
+it('GET /v1/cluster/history rejects a token without the metrics permission, an invalid span, and an unknown member', async () => {
   const holder = withToken(await tokenFor({ allow: [{ verbs: ['get', 'scan'] }] }));
   expect(problemOf(await ask('GET', '/v1/cluster/history', holder))).toMatchObject({ code: 'FORBIDDEN' });
   expect(problemOf(await ask('GET', '/v1/cluster/history?span=2h'))).toMatchObject({ code: 'INVALID_PARAMETER' });

@@ -13,7 +13,7 @@ const holding = (id: string, count: number, oldestAgeMs: number) =>
 
 const found = (...members: CollectedMember[]) => Object.fromEntries(findCatchingUp(members));
 
-it('adds up the hints for a node on all nodes, once one of them is overdue', () => {
+it('findCatchingUp sums the hints that all nodes hold for a node, once one hint is overdue', () => {
   expect(found(holding('a', 9000, 60_000), holding('b', 7, 10), reported('c', {}))).toEqual({
     c: { hints: 9007, ranges: 0 },
   });

@@ -7,7 +7,7 @@ type CatchingUp = NonNullable<MemberFigures['catchingUp']>;
 /** A healthy cluster stores a hint whenever a replica answers late, and delivers it well within this time. */
 const overdueMs = 5000;
 
-/** Returns what is left, by the id of the node. A node that did not report may be down, so it is left out. */
+/** Returns the remaining backlog by node id. A node that did not report may be down, so it is left out. */
 export function findCatchingUp(members: readonly CollectedMember[]): ReadonlyMap<string, CatchingUp> {
   const reported = members.filter((member) => member.state === 'reported');
   const hintsFor = new Map<string, number>();

@@ -9,7 +9,7 @@ import { perSecond, rounded } from './view-traffic.ts';
 
 const shown = 20;
 
-/** A row that every caller may see, and the key that only some may. */
+/** The fields of a row, which every caller may see, and its key, which only some callers may see. */
 interface Row<Fields> {
   readonly fields: Fields;
   readonly sample: SampledKey;

@@ -43,7 +43,7 @@ export function viewTraffic({ atMs, topology, members }: CollectedActivity): Clu
   };
 }
 
-/** A member that has just started counts as having run for a second. Its first request would otherwise look like a flood. */
+/** The window counts as at least one second. Otherwise the first request of a new member would look like a flood. */
 export function perSecond(count: number, { windowMs }: Pick<ActivityReport, 'windowMs'>): number {
   return (count * 1000) / Math.max(1000, windowMs);
 }

@@ -25,14 +25,14 @@ const read = async (...keys: object[]) => (await post('strong/atomic/read', { ke
 const binary = { key: '_w', encoding: 'base64url' };
 
 describe('an atomic change over HTTP', () => {
-  it('is refused if a sum would leave its bounds', async () => {
+  it('fails with 412 if an increment would exceed its min or max', async () => {
     const add = (terms: object) => change([{ type: 'increment', key: 'stock', ...terms }]);
     expect(await add({ by: 2, max: 2 })).toMatchObject({ status: 200 });
     expect(await add({ by: -3, min: 0 })).toMatchObject({ status: 412, keys: [{ key: 'stock' }] });
     expect(await add({ max: 2 })).toMatchObject({ status: 412 });
   });
 
-  it('is made whole, and an atomic read returns it', async () => {
+  it('applies all operations, and an atomic read returns the results', async () => {
     const first = await change([{ type: 'put', key: 'old', value: { text: 'x' } }]);
     const { status, version } = await change([
       { type: 'check', key: 'old', version: first.version },
@@ -51,7 +51,7 @@ describe('an atomic change over HTTP', () => {
     ]);
   });
 
-  it('lists the keys that fail', async () => {
+  it('lists the keys whose checks fail, and writes nothing', async () => {
     const taken = { type: 'put', ...binary, value: { text: 'x' } };
     await change([taken]);
     const refused = await change([
@@ -62,7 +62,7 @@ describe('an atomic change over HTTP', () => {
     expect(await read({ key: 'n' })).toEqual([{ key: 'n', version: null }]);
   });
 
-  it('is made once for an idempotency key, through any node', async () => {
+  it('is applied only once per idempotency key, through any node', async () => {
     const headers = { 'idempotency-key': changeIdAt(Date.now(), '7'.repeat(19)) };
     const operations = [
       { type: 'increment', key: 'from', by: -5 },
@@ -74,7 +74,7 @@ describe('an atomic change over HTTP', () => {
     expect(await read({ key: 'from' }, { key: 'to' })).toMatchObject([{ value: { json: -5 } }, { value: { json: 5 } }]);
   });
 
-  it('takes other operations under the same idempotency key for another change, but not another order', async () => {
+  it('counts as a new change if the same idempotency key has other operations, but not if only their order differs', async () => {
     const headers = { 'idempotency-key': changeIdAt(Date.now(), '8'.repeat(19)) };
     const count = (by: number) => ({ type: 'increment', key: 'orders', by });
     const note = (text: string) => ({ type: 'put', key: 'note', value: { text } });
@@ -90,7 +90,7 @@ describe('an atomic change over HTTP', () => {
     expect(await read({ key: 'orders' }, { key: 'note' })).toMatchObject(values);
   });
 
-  it('refuses invalid requests', async () => {
+  it('rejects invalid requests', async () => {
     const remove = { type: 'delete', key: 'a' };
     const answers = await Promise.all([
       change([]),

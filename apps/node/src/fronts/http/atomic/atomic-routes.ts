@@ -76,7 +76,7 @@ async function readBody(env: HttpBindings, dependencies: KeyRoutesDependencies):
   const keyspace = keyspaceOf(path);
   const entrance = dependencies.entrance();
   const { maxValueBytes } = dependencies;
-  // A read has a body too, so it enters like a change. Its keys are admitted once they are known.
+  // A read has a body too, so it is admitted like a change. Its keys are admitted once they are known.
   const share = await enter(env, entrance, 'atomic-change', keyspace, maxValueBytes);
   const bytes = await readAdmittedBody(incoming, entrance, share, keyspace, maxValueBytes);
   const options = {

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { answerFile } from './backup-routes.ts';
 
-it('a file of a backup is opened only when its answer is read, which that to a HEAD never is', async () => {
+it('answerFile opens the file only when the body is read, so a HEAD request never opens it', async () => {
   let isOpen = false;
   async function* read() {
     isOpen = true;

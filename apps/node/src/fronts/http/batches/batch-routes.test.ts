@@ -32,7 +32,7 @@ async function batch(operations: readonly object[], options: { keyspace?: string
 }
 
 describe('a batch over HTTP', () => {
-  it('tells of each operation what it would tell of it alone, in their order', async () => {
+  it('returns the results in request order, each as a single request would return it', async () => {
     const binary = Buffer.from([0xff, 0]);
     const written = await batch([
       { type: 'put', key: 'a/b', value: { json: { n: [1, null] } }, ttl: '1h', w: 3 },
@@ -59,7 +59,7 @@ describe('a batch over HTTP', () => {
     expect(alone.headers).toMatchObject({ etag: `"${read[0]?.version}"`, 'content-type': 'application/json' });
   });
 
-  it('stores JSON as it was sent, as a put of the key alone does', async () => {
+  it('stores JSON exactly as it was sent, like a single PUT', async () => {
     const values = [
       '{"id":1318796827993409899,"price":1.10, "huge":1e400, "huge":-0}',
       '"\\ud800 \\u00e9"',
@@ -74,7 +74,7 @@ describe('a batch over HTTP', () => {
     expect(read.body.toString()).toContain(`"value":{"json":${values[0]}}`);
   });
 
-  it('tells of a key without a value what a get of it alone tells', async () => {
+  it('reports an absent key like a single GET', async () => {
     const [deleted] = await batch([{ type: 'delete', key: 'gone' }]);
     const alone = await send({ port: port(0), path: '/v1/keyspaces/default/keys/gone' });
     expect(alone.headers).toMatchObject({ 'kv-outcome': 'absent', 'kv-version': deleted?.version });
@@ -88,7 +88,7 @@ describe('a batch over HTTP', () => {
     expect(never).not.toHaveProperty('version');
   });
 
-  it('is no transaction: what is wrong with one operation takes nothing from the others', async () => {
+  it('is not a transaction: an invalid operation does not affect the others', async () => {
     const results = await batch([
       { type: 'put', key: 'one', value: { text: '1' } },
       { type: 'put', key: '', value: { text: 'x' } },
@@ -123,7 +123,7 @@ describe('a batch over HTTP', () => {
     expect(await batch([{ type: 'get', key: 'three' }])).toMatchObject([{ status: 200 }]);
   });
 
-  it('works in strong keyspaces, where each operation is a change of its own', async () => {
+  it('works in strong keyspaces, where each operation is a separate change', async () => {
     const options = { keyspace: 'strong' };
     const results = await batch(
       [
@@ -145,7 +145,7 @@ describe('a batch over HTTP', () => {
     ]);
   });
 
-  it('answers no more than it may hold: gets behind so many bytes are to be asked again', async () => {
+  it('fails further gets with ANSWER_TOO_LARGE once the values exceed the size limit', async () => {
     const value = { text: 'x'.repeat(700_000) };
     for (const key of ['large1', 'large2']) await batch([{ type: 'put', key, value }]);
     const gets = Array.from({ length: 128 }, (_, n) => ({ type: 'get', key: `large${(n % 2) + 1}` }));
@@ -157,7 +157,7 @@ describe('a batch over HTTP', () => {
   });
 });
 
-describe('a batch that is none', () => {
+describe('an invalid batch', () => {
   it.each([
     ['MALFORMED_BODY', ''],
     ['MALFORMED_BODY', '{'],
@@ -174,7 +174,7 @@ describe('a batch that is none', () => {
   });
 
   it.each(['if-match', 'if-none-match'])(
-    'is refused with %s, which none of its operations would heed',
+    'is refused with the header %s, which its operations would ignore',
     async (name) => {
       const body = JSON.stringify({ operations: [{ type: 'put', key: 'conditional', value: { text: 'x' } }] });
       const response = await post(body, { keyspace: 'strong', headers: { [name]: '*' } });
@@ -184,7 +184,7 @@ describe('a batch that is none', () => {
     },
   );
 
-  it('is refused whole for its size, its parameters and its keyspace', async () => {
+  it('is refused as a whole for an oversized body, invalid parameters or an unknown keyspace', async () => {
     const tooLarge = { status: 413, code: 'VALUE_TOO_LARGE', detail: 'the body has at most 1048576 bytes' };
     expect(problemOf(await post(' '.repeat(1024 * 1024 + 1)))).toMatchObject(tooLarge);
     const get = '{"operations":[{"type":"get","key":"a"}]}';

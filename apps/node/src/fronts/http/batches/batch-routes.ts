@@ -37,7 +37,7 @@ export function addBatchRoutes(app: Hono<{ Bindings: HttpBindings }>, dependenci
     checkBatchHeaders(incoming);
     const keyspace = keyspaceOf(path);
     const entrance = dependencies.entrance();
-    // The body may be all values, so it enters like a put.
+    // The body may consist entirely of values, so it is admitted like a put.
     const share = await enter(context.env, entrance, 'put', keyspace, maxValueBytes);
     if (!entrance.knows(keyspace)) {
       throw new Problem('UNKNOWN_KEYSPACE', `there is no keyspace ${JSON.stringify(keyspace)}`);

@@ -8,8 +8,8 @@ import { BatchRun, type BatchRunDependencies } from './batch-run.ts';
 beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());
 
-describe('the time of a batch', () => {
-  it('is for all of it: each operation has what is left, and what was not begun by then is not begun', async () => {
+describe('the timeout of BatchRun', () => {
+  it('covers the whole batch: each operation gets the remaining time, and none starts after the deadline', async () => {
     const given: (number | undefined)[] = [];
     const put = ({ timeoutMs }: PutRequest, done: (result: PutResult) => void): void => {
       given.push(timeoutMs);

@@ -17,7 +17,7 @@ export interface BatchRunDependencies {
 
 export interface BatchOptions {
   readonly keyspace: string;
-  /** For the whole batch. An operation that has not started by then never starts. */
+  /** The timeout of the whole batch. An operation that has not started by then never starts. */
   readonly timeoutMs: number;
   readonly traceparent: string | undefined;
   readonly tenant?: GetRequest['tenant'];
@@ -29,7 +29,7 @@ export interface BatchOptions {
   readonly grow: (bytes: number) => void;
 }
 
-/** Bounds the memory in use. More would not be faster on one node. */
+/** Concurrent operations per batch. The limit bounds memory, and more would not be faster on one node. */
 const atOnce = 16;
 
 interface Answer {

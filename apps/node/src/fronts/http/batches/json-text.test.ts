@@ -9,8 +9,8 @@ function valuesIn(text: string, at: JsonPath = path): unknown {
   return items.map(({ value }) => value);
 }
 
-describe('values that are taken out of JSON text', () => {
-  it('are as they were written, with all digits and blanks', () => {
+describe('quoteValuesAt', () => {
+  it('preserves the text of each value, with all digits and whitespace', () => {
     const values = [
       '1318796827993409899',
       '1.10',
@@ -25,16 +25,16 @@ describe('values that are taken out of JSON text', () => {
     expect(valuesIn(text)).toEqual(values);
   });
 
-  it('may be nested deeper than the stack is', () => {
+  it('handles values nested 100,000 levels deep', () => {
     const deep = '['.repeat(100_000) + ']'.repeat(100_000);
     expect(valuesIn(`{"items":[{"value":${deep}}]}`)).toEqual([deep]);
   });
 
-  it('are found by what their names mean, and the last one of a name counts, as in JSON.parse', () => {
+  it('decodes escapes in property names, and uses the last duplicate, like JSON.parse', () => {
     expect(valuesIn('{"items":[0],"it\\u0065ms":[{"value":1,"v\\u0061lue":{"value":2}}]}')).toEqual(['{"value":2}']);
   });
 
-  it('are all that changes, in any JSON', () => {
+  it('changes only the values at the path, in any JSON document', () => {
     const any = fc.jsonValue();
     const item = fc.oneof(any, fc.record({ b: any, c: any }), fc.record({ c: any }));
     const document = fc.oneof(any, fc.record({ a: fc.oneof(any, fc.array(item)), c: any }));
@@ -48,7 +48,7 @@ describe('values that are taken out of JSON text', () => {
   });
 });
 
-/** The document with what is at `a`, each item, `b` parsed. */
+/** Returns the document with the JSON text at `a[].b` parsed again. */
 function parsedAt(document: unknown): unknown {
   if (!isObject(document) || !Array.isArray(document['a'])) return document;
   const items = document['a'].map((item: unknown) => {

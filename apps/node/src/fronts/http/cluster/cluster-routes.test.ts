@@ -12,7 +12,7 @@ import { statusSchema } from './status-schema.ts';
 let cluster: TestCluster;
 beforeAll(async () => {
   cluster = await TestCluster.start();
-  // Members ask each other for their clocks by chance, a few times a second.
+  // Members ask random peers for their clocks, a few times a second.
   await eventually(() => cluster.node(0).member.clockOffsets.length === 2);
 });
 afterAll(() => cluster.close());
@@ -26,8 +26,8 @@ interface OpenApi {
   components: { schemas: Record<string, unknown> };
 }
 
-describe('what a node tells of itself', () => {
-  it('its status has the documented form and names every member', async () => {
+describe('the status routes of a node', () => {
+  it('GET /v1/cluster/status matches its schema and lists every member', async () => {
     const status = statusSchema.strict().parse(await json('/v1/cluster/status'));
     expect(status).toMatchObject({ name: 'node-1', ready: true, generation: 1, epoch: 1, partitions: 64 });
     expect(status.founding).toBe('00000000-0000-0000-0000-000000000000');
@@ -53,12 +53,12 @@ describe('what a node tells of itself', () => {
     }
   });
 
-  it('lives and is ready', async () => {
+  it('/livez and /readyz succeed', async () => {
     expect((await get('/livez')).body.toString()).toBe('alive\n');
     expect((await get('/readyz')).body.toString()).toBe('ready\n');
   });
 
-  it('is not ready once its certificate or authority has expired', async () => {
+  it('/readyz fails once the certificate or its CA has expired', async () => {
     const protection = () => ({ certificateExpires: '2020-01-01T00:00:00.000Z' });
     const app = createHttpApp({ ...nothing, status: () => cluster.node(0).member.status(), protection });
     const response = await app.fetch(new Request('http://x/readyz'), { incoming: { url: '/readyz', headers: {} } });
@@ -66,7 +66,7 @@ describe('what a node tells of itself', () => {
   });
 });
 
-describe('the metrics', () => {
+describe('GET /metrics', () => {
   /** The text format of Prometheus 0.0.4: comments, and `name{labels} value`. */
   function samplesOf(text: string): Map<string, number> {
     const samples = new Map<string, number>();
@@ -79,7 +79,7 @@ describe('the metrics', () => {
     return samples;
   }
 
-  it('parse, count what happened, and do not count twice when asked twice', async () => {
+  it('is valid Prometheus text, and counts each request once, even over repeated scrapes', async () => {
     const before = samplesOf((await get('/metrics')).body.toString());
     const key = '/v1/keyspaces/default/keys/counted';
     await send({ port: cluster.ports[0] ?? 0, path: key, method: 'PUT', body: 'x' });
@@ -100,8 +100,8 @@ describe('the metrics', () => {
   });
 });
 
-describe('the metrics of a failure', () => {
-  it('name whom hints are for and how many were dropped, and who is not known to have everything', async () => {
+describe('NodeMetrics.render during a failure', () => {
+  it('labels hints, dropped hints, repair debt and purge debt with the name of the member', async () => {
     const status = cluster.node(0).member.status();
     const [, second, third] = status.members.map(({ id }) => id);
     const hints = [{ owner: second!, count: 2, bytes: 10, oldestAgeMs: 5000, replayed: 1, dropped: 3 }];
@@ -124,13 +124,13 @@ describe('the metrics of a failure', () => {
   });
 });
 
-describe('the description of the API', () => {
+describe('GET /openapi.json', () => {
   it('lists every route with its method, and nothing else', async () => {
     const document = (await json('/openapi.json')) as OpenApi;
     const described = Object.entries(document.paths).flatMap(([path, operations]) =>
       Object.keys(operations).map((method) => `${method.toUpperCase()} ${path}`),
     );
-    // A check that runs before all requests has no method of its own.
+    // Middleware is registered with the method ALL, and is filtered out below.
     const backups = { copy: {} as StorageCopy, keptLog: {} as KeptLog, lastBackup: {} as LastBackup };
     const all = { ...nothing, ...backups, founding: () => ({ clusterId: '' }) };
     const routes = createHttpApp(all).routes.filter(({ method }) => method !== 'ALL');
@@ -155,7 +155,7 @@ describe('the description of the API', () => {
     ]);
   });
 
-  it('is OpenAPI 3.1 whose references lead somewhere and whose operations have answers', async () => {
+  it('is OpenAPI 3.1, with valid references, and responses for every operation', async () => {
     const document = (await json('/openapi.json')) as OpenApi;
     expect(document.openapi).toMatch(/^3\.1\./);
     const references = [...JSON.stringify(document).matchAll(/"\$ref":"#\/components\/schemas\/(\w+)"/g)];
@@ -195,7 +195,7 @@ describe('a node whose member is not open yet', () => {
     expect(await response.json()).toMatchObject({ code: 'NOT_READY' });
   });
 
-  it.each(['PUT', 'DELETE'])('says of a %s that nothing was written', async (method) => {
+  it.each(['PUT', 'DELETE'])('reports a %s as rejected', async (method) => {
     const path = '/v1/keyspaces/default/keys/a';
     const response = await app.fetch(new Request(`http://x${path}`, { method }), {
       incoming: { url: path, headers: {} },
@@ -204,15 +204,15 @@ describe('a node whose member is not open yet', () => {
     expect(await response.json()).toMatchObject({ code: 'NOT_READY', outcome: 'rejected' });
   });
 
-  it('lives, and says what it is', async () => {
+  it('passes /livez, and reports on / and /metrics that it is starting', async () => {
     expect((await ask('/livez')).status).toBe(200);
     expect(await (await ask('/')).text()).toMatch(/starting/);
     expect(await (await ask('/metrics')).text()).toMatch(/^kv_ready 0$/m);
   });
 });
 
-describe('a defect', () => {
-  it('is logged whole and answered without a word of it', async () => {
+describe('unexpected errors', () => {
+  it('are logged in full, and the 500 answer does not reveal their message', async () => {
     const logged: unknown[] = [];
     const app = createHttpApp({
       ...nothing,
@@ -230,7 +230,7 @@ describe('a defect', () => {
     expect(logged[0]).toBeInstanceOf(TypeError);
   });
 
-  it('of a request that is none is a problem too', async () => {
+  it('from a malformed Host header get problem details too', async () => {
     const response = await send({ port: cluster.ports[0] ?? 0, path: '/livez', headers: { host: 'a b' } });
     expect(problemOf(response)).toMatchObject({ code: 'INVALID_TARGET', status: 400 });
   });

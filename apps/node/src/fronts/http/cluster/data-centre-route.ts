@@ -16,7 +16,7 @@ interface DataCentreRouteDependencies {
   readonly member: () => Pick<ClusterNode, 'topology' | 'changeMembers'>;
 }
 
-/** Commands separate the names of data centres from other things by the characters that this leaves out. */
+/** Excludes the characters that commands use as separators around the names of data centres. */
 const nameForm = /^[^\s\p{C},=/@]+$/u;
 const maxNameBytes = 64;
 

@@ -14,7 +14,7 @@ const ask = (path: string, method = 'GET') => send({ port: cluster.ports[0] ?? 0
 const json = async (path: string, method?: string): Promise<unknown> =>
   JSON.parse((await ask(path, method)).body.toString());
 
-it('verifies the files on request, and the metrics show the pass', async () => {
+it('POST /v1/cluster/scrub verifies the files, and the metrics show the pass', async () => {
   expect(scrubSchema.parse(await json('/v1/cluster/scrub', 'POST')).bytesLeft).toBeGreaterThan(0);
   await vi.waitFor(async () => expect(await json('/v1/cluster/scrub')).not.toHaveProperty('bytesLeft'));
   const metrics = (await ask('/metrics')).body.toString();
@@ -24,7 +24,7 @@ it('verifies the files on request, and the metrics show the pass', async () => {
   expect(problemOf(await ask('/v1/cluster/scrub?x=1', 'POST'))).toMatchObject({ code: 'UNKNOWN_PARAMETER' });
 });
 
-it('tells the room of each member', async () => {
+it('GET /v1/cluster/room reports the spare disk space of each member', async () => {
   const { members } = roomSchema.parse(await json('/v1/cluster/room'));
   expect(members).toEqual([{ name: 'node-1', spareBytes: expect.any(Number) as unknown }]);
 });

@@ -1,4 +1,4 @@
-/** `GET /v1/frames`. The server hands WebSockets to their own front, so only requests that ask for none arrive here. */
+/** `GET /v1/frames`. The server hands WebSocket upgrades to their own front, so only plain requests arrive here. */
 import type { HttpBindings } from '@hono/node-server';
 import { webSocketPath } from '@kv/wire/internal';
 import type { Hono } from 'hono';

@@ -16,7 +16,7 @@ async function ask(method: string, body?: object) {
   return { status: answer.status, body: await answer.json() };
 }
 
-it('announces maintenance to all members, who keep it across a restart, and ends it', async () => {
+it('PUT /v1/cluster/maintenance reaches all members and survives a restart, and DELETE ends the maintenance', async () => {
   expect(await ask('PUT', { forMs: 3_600_000 })).toMatchObject({
     status: 200,
     body: { maintenanceMs: expect.any(Number) as unknown },
@@ -27,9 +27,12 @@ it('announces maintenance to all members, who keep it across a restart, and ends
   expect(await ask('DELETE')).toEqual({ status: 200, body: { members: [] } });
 });
 
-it.each([{}, { forMs: 0 }, { forMs: '2h' }, { forMs: 8 * 86_400_000 }])('refuses the announcement %j', async (body) => {
-  expect((await ask('PUT', body)).status).toBe(400);
-});
+it.each([{}, { forMs: 0 }, { forMs: '2h' }, { forMs: 8 * 86_400_000 }])(
+  'PUT /v1/cluster/maintenance rejects the body %j',
+  async (body) => {
+    expect((await ask('PUT', body)).status).toBe(400);
+  },
+);
 
 it('keeps healing off after a --heal-after without a unit, and says so in the status', async () => {
   const alone = await TestCluster.start({ nodes: 1, healAfter: { whyOff: 'it lacks a unit' } });

@@ -10,7 +10,7 @@ const asker = (cluster: TestCluster) => async (path: string) => {
   return `${status} ${body.toString()}`;
 };
 
-it.concurrent('a node whose disk hangs tells probes, HTTP and Redis clients and Prometheus, and then returns', async () => {
+it.concurrent('a node with a hanging disk reports the problem to probes, HTTP and Redis clients and Prometheus, and then recovers', async () => {
   const cluster = await TestCluster.start({ nodes: 1, redisDatabases: '0=redis' });
   const [ask, { member }] = [asker(cluster), cluster.node(0)];
   using redis = new RespClient(cluster.redisPorts[0]!);

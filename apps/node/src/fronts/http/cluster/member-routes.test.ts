@@ -44,19 +44,19 @@ async function ask(method: string, name: string, body: object): Promise<{ readon
 
 const id = '99999999-9999-4999-8999-999999999999';
 
-describe('a server that joins', () => {
+describe('PUT /v1/cluster/members/{id}', () => {
   it.each([
     ['127.0.0.1:7400', '10.0.0.4:7400'],
     ['10.0.0.1:7400', '127.0.0.1:7400'],
     ['kv-1.example.com:7400', 'localhost:7400'],
     ['10.0.0.1:7400', '[::1]:7400'],
-  ])('is refused if a member at %s could not reach it at %s, or it the member', async (known, told) => {
+  ])('rejects a mix of loopback and other addresses: a member at %s, and a new server at %s', async (known, told) => {
     address = known;
     expect((await ask('PUT', id, { address: told })).code).toBe('ADDRESS_UNREACHABLE');
     expect(changes).toEqual([]);
   });
 
-  it('has a name and a weight in the change only if its request has them', async () => {
+  it('passes a name and a weight to changeMembers only if the request has them', async () => {
     address = '127.0.0.1:7400';
     const told = { address: '127.0.0.1:7401' };
     const named = { ...told, name: 'mine', weight: 3 };
@@ -68,8 +68,8 @@ describe('a server that joins', () => {
   });
 });
 
-describe('another weight', () => {
-  it('is asked of the members, within its bounds', async () => {
+describe('PATCH /v1/cluster/members/{name}', () => {
+  it('passes a valid weight to changeMembers, and rejects an invalid one, as a join does', async () => {
     address = '127.0.0.1:7400';
     for (const weight of [0, 0.001, 1001, '2', null]) {
       expect((await ask('PATCH', 'node-1', { weight })).code, String(weight)).toBe('MALFORMED_BODY');

@@ -167,7 +167,7 @@ const describeWeigh: DescribeRouteOptions = {
 };
 
 export function addMemberRoutes(app: Hono<{ Bindings: HttpBindings }>, { member }: MemberRoutesDependencies): void {
-  // The parameter `name` holds an id here: in OpenAPI a path parameter has the same name in all methods.
+  // The parameter `name` holds an id here, because OpenAPI requires the same parameter name for all methods of a path.
   app.put('/v1/cluster/members/:name', describeRoute(describeJoin), async (context) => {
     const { incoming } = context.env;
     const id = context.req.param('name');

@@ -18,8 +18,8 @@ const json = async (path: string, more?: { method?: string; body?: string }): Pr
 const newcomer = 'members/99999999-9999-4999-8999-999999999999';
 const join = { method: 'PUT', body: '{"address":"127.0.0.1:1"}' };
 
-describe('what moves', () => {
-  it('is nothing as long as nobody joins or leaves, and nothing can be paused', async () => {
+describe('the rebalance plan', () => {
+  it('is empty while no node joins or leaves, and cannot be paused, resumed or called off', async () => {
     const plan = planSchema.parse(await json('plan'));
     expect(plan).toMatchObject({ state: 'still', copies: { left: 0, moved: 0, ideal: 0 }, waitingFor: [] });
     expect(plan.members.map(({ name }) => name)).toEqual(['node-1', 'node-2', 'node-3']);
@@ -32,7 +32,7 @@ describe('what moves', () => {
     expect(problemOf(await ask('plan?x=1'))['detail']).toBe('this request takes no parameters, got "x"');
   });
 
-  it('can be seen before a server joins, leaves or gets another weight, which changes nothing', async () => {
+  it('can be previewed with ?dry=true for a join, a leave or a new weight, without any change', async () => {
     const plan = planSchema.parse(await json(`${newcomer}?dry=true`, join));
     expect(plan).toMatchObject({ state: 'moving', copies: { ideal: 48 }, members: [{}, {}, {}, { name: 'node-4' }] });
     expect(problemOf(await ask('members/node-3?dry=true', { method: 'DELETE' }))).toMatchObject({
@@ -40,27 +40,27 @@ describe('what moves', () => {
     });
     expect(problemOf(await ask(`${newcomer}?dry=1`, join))).toMatchObject({ code: 'INVALID_PARAMETER' });
     const weigh = { method: 'PATCH', body: '{"weight":2}' };
-    // Each of the three has a copy of everything, whatever its weight.
+    // Each of the three nodes holds a replica of every key, whatever its weight.
     expect(planSchema.parse(await json('members/node-3?dry=true', weigh))).toMatchObject({ state: 'still' });
     expect(problemOf(await ask('members/node-9?dry=true', weigh))).toMatchObject({ code: 'UNKNOWN_MEMBER' });
     expect(await json('status')).toMatchObject({ epoch: 1, canLose: { data: 2, availability: 1 } });
   });
 });
 
-it('a member is asked to leave by POST as by DELETE', async () => {
+it('POST /v1/cluster/members/{name}/leave makes the same checks as DELETE', async () => {
   const leave = async (path: string) => problemOf(await ask(`members/${path}`, { method: 'POST' }));
   expect(await leave('node-3/leave')).toMatchObject({ code: 'TOO_FEW_MEMBERS' });
   expect(await leave('node-9/leave?dry=true')).toMatchObject({ code: 'UNKNOWN_MEMBER' });
 });
 
-it('nobody goes on without members that answer', async () => {
+it('POST /v1/cluster/recover rejects members that are alive, and invalid parameters', async () => {
   const recover = async (query: string) => problemOf(await ask(`recover${query}`, { method: 'POST' }));
   expect(await recover('?lost=node-2,node-3')).toMatchObject({ code: 'MEMBER_ALIVE' });
   expect(await recover('?lost=')).toMatchObject({ code: 'INVALID_PARAMETER' });
   expect(await recover('?lost=node-2&accept-data-loss=yes')).toMatchObject({ code: 'INVALID_PARAMETER' });
 });
 
-it('the ring names the owners of each partition', async () => {
+it('GET /v1/cluster/ring lists the owners of each partition', async () => {
   const { partitions, ...ring } = ringSchema.parse(await json('ring'));
   expect(ring).toEqual({ epoch: 1, keyspace: 'default' });
   expect(partitions).toHaveLength(64);
@@ -71,7 +71,7 @@ it('the ring names the owners of each partition', async () => {
   expect((await ask('ring?keyspace=none')).status).toBe(404);
 });
 
-it('the plan to remove or to replace a member can be seen first, which changes nothing', async () => {
+it('?dry=true previews the leave, removal or replacement of a member, without any change', async () => {
   const four = await TestCluster.start({ nodes: 4 });
   try {
     const planOf = async (path: string, more: { method: string; body?: string }) => {

@@ -1,4 +1,4 @@
-/** `POST` and `GET /v1/cluster/repair`: this node compares its copies with the other owners now, instead of in its own time. */
+/** `POST` and `GET /v1/cluster/repair`: this node compares its copies with the other owners now, instead of on its schedule. */
 import type { IncomingMessage } from 'node:http';
 import type { HttpBindings } from '@hono/node-server';
 import type { ClusterNode } from '@kv/cluster-node';

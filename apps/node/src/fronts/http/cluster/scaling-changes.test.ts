@@ -17,7 +17,7 @@ async function ask(method: string, path: string, body?: object) {
 
 const change = (body: object) => ask('PATCH', '/v1/cluster/autoscaler', body);
 
-it('sets the bounds and a pause for all members, who keep them across a restart, and takes them back', async () => {
+it('PATCH /v1/cluster/autoscaler sets bounds and a pause on all members, keeps them across a restart, and clears them', async () => {
   const settings = { bounds: { min: 4, max: 8, setBy: 'operator' }, paused: true };
   await change({ paused: true });
   expect(await change({ bounds: { min: 4, max: 8 } })).toMatchObject({ status: 200, body: settings });
@@ -33,13 +33,13 @@ it('sets the bounds and a pause for all members, who keep them across a restart,
 });
 
 it.each([{ bounds: { min: 5, max: 4 } }, { bounds: { min: 0, max: 4 } }, { bounds: { min: 3 } }, { pause: true }])(
-  'refuses the change %j',
+  'PATCH /v1/cluster/autoscaler rejects the body %j',
   async (body) => {
     expect((await change(body)).status).toBe(400);
   },
 );
 
-it('refuses an automatic leave that the cluster does not want', async () => {
+it('an automatic leave is rejected unless the cluster wants fewer nodes', async () => {
   const answer = await ask('DELETE', '/v1/cluster/members/node-2?automatic=true');
   expect(answer).toMatchObject({ status: 409, body: { code: 'NOT_WANTED' } });
 });

@@ -11,7 +11,7 @@ const statusWith = (isTag: boolean) => ({
 });
 const place = { keyspace: 'shop', partition: 5, share: 0.9 };
 
-it('names the hot key or hash tag to a caller who may scan it, and to nobody else', () => {
+it('viewAutoscaler shows the hot key or hash tag only to a caller who may scan it', () => {
   const view = (isTag: boolean, mayList: boolean) => viewAutoscaler(statusWith(isTag), () => mayList).hotSpot;
   expect(view(false, true)).toEqual({ type: 'key', key: 'cart:{ada}:1', ...place });
   expect(view(true, true)).toEqual({ type: 'hash-tag', key: 'ada', ...place });

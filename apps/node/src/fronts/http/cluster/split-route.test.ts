@@ -15,16 +15,19 @@ const split = (partitions: unknown, query = ''): Promise<RawResponse> =>
   ask('PUT', `cluster/partitions${query}`, { partitions });
 const jsonOf = ({ body }: RawResponse): unknown => JSON.parse(body.toString());
 
-it.each(['', '?dry=true'])('refuses a number that doubling does not reach (%j)', async (query) => {
-  for (const partitions of [32, 96, 2 ** 17, 2 ** 40]) {
-    expect(problemOf(await split(partitions, query))).toMatchObject({ status: 400, code: 'INVALID_PARTITIONS' });
-  }
-  for (const partitions of [0, 1.5, '128', undefined]) {
-    expect(problemOf(await split(partitions, query))).toMatchObject({ code: 'MALFORMED_BODY' });
-  }
-});
+it.each(['', '?dry=true'])(
+  'PUT /v1/cluster/partitions rejects a count that is too large, or not reachable by doubling (%j)',
+  async (query) => {
+    for (const partitions of [32, 96, 2 ** 17, 2 ** 40]) {
+      expect(problemOf(await split(partitions, query))).toMatchObject({ status: 400, code: 'INVALID_PARTITIONS' });
+    }
+    for (const partitions of [0, 1.5, '128', undefined]) {
+      expect(problemOf(await split(partitions, query))).toMatchObject({ code: 'MALFORMED_BODY' });
+    }
+  },
+);
 
-it('changes nothing in a dry run, and splits once however often it is asked', async () => {
+it('PUT /v1/cluster/partitions changes nothing in a dry run, and is idempotent', async () => {
   expect(jsonOf(await split(256, '?dry=true'))).toEqual({ partitions: 256 });
   expect(jsonOf(await ask('GET', 'cluster/plan'))).toMatchObject({ epoch: 1, partitions: 64 });
   for (const answer of [...(await Promise.all([split(256), split(256)])), await split(256)]) {
@@ -35,7 +38,7 @@ it('changes nothing in a dry run, and splits once however often it is asked', as
   }
 });
 
-it('tells a backup the partitions of the founding, with which the storage keys begin', async () => {
+it('after a split, a backup gets the original partition count, which the storage keys still use', async () => {
   await split(256);
   const path = 'backups/99999999-9999-4999-8999-999999999999';
   await ask('PUT', path);

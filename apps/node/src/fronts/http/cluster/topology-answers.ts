@@ -7,7 +7,7 @@ import { headerJson } from '../keys/receipt-header.ts';
 export type Decided = Extract<TopologyChangeResult, { readonly outcome: 'changed' }>;
 
 /**
- * @param advice what the client should do if the outcome is unknown
+ * @param advice tells the client how to proceed if the outcome is unknown
  * @throws Problem or RequestError if the change was not made, or may not have been
  */
 export function requireDecided(

@@ -24,7 +24,7 @@ const contentTypes: Readonly<Record<string, string>> = {
   '.txt': 'text/plain; charset=utf-8',
 };
 
-/** In the installed package, and in a clone. */
+/** The location of the files in the installed package, and in a clone. */
 const builtFolders = ['../ui', '../../../../../dashboard/dist'].map((path) =>
   fileURLToPath(new URL(path, import.meta.url)),
 );

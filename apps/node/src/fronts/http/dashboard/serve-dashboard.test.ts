@@ -22,7 +22,7 @@ const appWith = (options = {}) =>
     .onError((error) => (error as Problem).toResponse());
 
 describe('/ui', () => {
-  it('leads to the page', async () => {
+  it('redirects to ui/', async () => {
     const { status, headers } = await appWith().request('/ui');
     expect([status, headers.get('location')]).toEqual([308, 'ui/']);
   });
@@ -41,7 +41,7 @@ describe('/ui', () => {
     expect(nonces.size).toBe(2);
   });
 
-  it('names the starter, and lets the page reach it', async () => {
+  it('puts the origin of the starter into the page and into connect-src', async () => {
     const answer = await appWith({ starter: 'http://127.0.0.1:4000' }).request('/ui/');
     expect(await answer.text()).toContain('content="http://127.0.0.1:4000"');
     expect(answer.headers.get('content-security-policy')).toContain("connect-src 'self' http://127.0.0.1:4000;");
@@ -55,11 +55,11 @@ describe('/ui', () => {
     expect(await (await appWith().request(path)).text()).toBe(script);
   });
 
-  it.each(['/ui/..%2Foutside.txt', '/ui/missing.js', '/ui/constructor'])('has nothing at %s', async (path) => {
+  it.each(['/ui/..%2Foutside.txt', '/ui/missing.js', '/ui/constructor'])('answers 404 for %s', async (path) => {
     expect((await appWith().request(path)).status).toBe(404);
   });
 
-  it('says that the dashboard is not built, until it is', async () => {
+  it('reports that the dashboard is not built, and serves it once it is built', async () => {
     let found: string | undefined = undefined;
     const app = appWith({ findFolder: () => found });
     expect(await (await app.request('/ui/')).text()).toContain('the dashboard is not built');

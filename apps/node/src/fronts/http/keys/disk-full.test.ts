@@ -1,4 +1,4 @@
-/** A write for which there is no room is told so: 507, and only where that is the whole truth. */
+/** A write gets 507 only if full disks are the sole cause of its failure. */
 import { EventEmitter } from 'node:events';
 import { Socket } from 'node:net';
 import { type ClusterNode, type DataMember, defaultOptions, type PutResult, RequestError } from '@kv/cluster-node';
@@ -131,7 +131,7 @@ describe('a write', () => {
     throw new Error('nothing was refused');
   });
 
-  it('is answered with 507 when there is no room to stamp it', async () => {
+  it("is answered with 507 when the coordinator's own disk is too full to stamp it", async () => {
     const response = await askFor('DELETE', (_request, _done, refused) => {
       setImmediate(() => refused(new RequestError('DISK_FULL', 'nothing was written')));
     });

@@ -24,7 +24,7 @@ export function describeIncrementFailure(
   return `the sum would not be exact: integers must be within ±${Number.MAX_SAFE_INTEGER}`;
 }
 
-/** The owner of the key reads no longer value as a number. */
+/** The owner of the key does not parse a longer value as a number. */
 const maxNumberBytes = 64;
 
 function numberIn(bytes: Uint8Array): number | undefined {

@@ -65,7 +65,7 @@ export function readValueForm(form: unknown): FormedValue {
   throw invalid(`got ${JSON.stringify(name.slice(0, 40))}`);
 }
 
-/** Tells what a content type promises. Text in another charset than UTF-8 counts as bytes. */
+/** Classifies a content type. Text in a charset other than UTF-8 counts as bytes. */
 export function kindOf(contentType: string): 'json' | 'text' | 'bytes' {
   const lower = contentType.toLowerCase();
   const type = (lower.split(';', 1)[0] ?? '').trim();

@@ -23,13 +23,13 @@ it.each([
 it.each([
   [1, 'the change waited for its turn behind other changes of the key: the deadline passed'],
   [0, "needed 1 of the key's owners to agree, got 0"],
-])('a failed change blames the owners only if too few have answered (%i)', (got, message) => {
+])('changeHeaders blames the owners for a failure only if too few have answered (%i)', (got, message) => {
   const failure = { outcome: 'unavailable', reason: 'deadline', receipt: { ...receipt, got } } as const;
   expect(() => changeHeaders(failure, 'put', (id) => id)).toThrow(message);
 });
 
 describe('the ETag of a write', () => {
-  it('is its version, where the key has that and nothing beside it', () => {
+  it('is the version of the write, unless the key has other siblings or the write deletes siblings', () => {
     const { etag, 'kv-version': written } = headersOf({});
     expect(etag).toBe(`"${written}"`);
     expect(headersOf({ siblings: 1 })['etag']).toBe(etag);
@@ -37,7 +37,7 @@ describe('the ETag of a write', () => {
     expect(headersOf({ siblings: 1 }, 'delete')).not.toHaveProperty('etag');
   });
 
-  it('is never that of the write which won over it: KV-Winner names that one', () => {
+  it('is absent for a superseded write, and KV-Winner names the winning version', () => {
     const { 'kv-version': won } = headersOf({ version: winner });
     const headers = headersOf({ outcome: 'superseded', winner });
     expect(headers).toMatchObject({ 'kv-outcome': 'superseded', 'kv-winner': won });

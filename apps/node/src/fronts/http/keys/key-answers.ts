@@ -15,7 +15,7 @@ export interface FoundAnswer {
   readonly value: Uint8Array;
 }
 
-/** @throws Problem when there is no value to answer with */
+/** @throws Problem if the key has no value, or the read failed */
 export function readAnswer(result: GetResult, nameOf: NameOf): FoundAnswer {
   if (result.outcome === 'found') return { status: 200, headers: valueHeaders(result, nameOf), value: result.value };
   const headers = outcomeHeaders(result.outcome, result.receipt, nameOf);

@@ -86,7 +86,7 @@ function numberOf(parameters: ReadonlyMap<string, string>, name: string): number
   throw new Problem('INVALID_PARAMETER', `${name} is a number such as 1 or -2.5, got ${quote(text)}`);
 }
 
-/** A larger bound would be rounded in silence. */
+/** Rejects a bound beyond the safe integers, because it would be silently rounded. */
 function boundOf(parameters: ReadonlyMap<string, string>, name: string): number | undefined {
   const bound = numberOf(parameters, name);
   if (bound === undefined || Math.abs(bound) <= Number.MAX_SAFE_INTEGER) return bound;

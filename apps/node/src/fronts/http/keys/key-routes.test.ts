@@ -9,7 +9,7 @@ beforeAll(async () => {
 });
 afterAll(() => cluster.close());
 
-/** To the node with this number, 0 to 2. */
+/** Sends a request to the node with this index, 0 to 2. */
 function to(node: number, path: string, options: Omit<RawRequest, 'port' | 'path'> = {}): Promise<RawResponse> {
   return send({ port: cluster.ports[node] ?? 0, path, ...options });
 }
@@ -36,7 +36,7 @@ function receiptOf(response: RawResponse): ReceiptBody {
 }
 
 describe('a value over HTTP', () => {
-  it('is the same bytes at every node, under the version that the write was told', async () => {
+  it('is read back unchanged from every node, with the version that the PUT returned', async () => {
     const body = Buffer.from(Array.from({ length: 256 }, (_, byte) => byte));
     const put = await to(0, `${keys}/bytes`, { method: 'PUT', body, headers: { 'content-type': 'image/png' } });
     expect(put.status).toBe(204);
@@ -56,7 +56,7 @@ describe('a value over HTTP', () => {
     }
   });
 
-  it('names in its receipt the replicas that answered', async () => {
+  it('has a receipt that lists the replicas that answered', async () => {
     const put = await to(1, `${keys}/receipt?w=3`, { method: 'PUT', body: 'x' });
     const receipt = receiptOf(put);
     expect(receipt).toMatchObject({
@@ -78,7 +78,7 @@ describe('a value over HTTP', () => {
     expect(receiptOf(get).replicas).toHaveLength(1);
   });
 
-  it('needs as many replicas as the level says that it names', async () => {
+  it('needs as many replicas as the level parameter says', async () => {
     const put = await to(0, `${keys}/level?level=all`, { method: 'PUT', body: 'x' });
     expect(receiptOf(put)).toMatchObject({ needed: 3, got: 3 });
     const get = await to(1, `${keys}/level?level=local-one`);
@@ -87,7 +87,7 @@ describe('a value over HTTP', () => {
     expect(receiptOf(deleted)).toMatchObject({ needed: 1 });
   });
 
-  it('answers HEAD as GET, without the bytes', async () => {
+  it('has the same headers for HEAD as for GET, without the body', async () => {
     await to(0, `${keys}/head`, { method: 'PUT', body: 'hello', headers: { 'content-type': 'text/plain' } });
     const get = await to(1, `${keys}/head`);
     const head = await to(1, `${keys}/head`, { method: 'HEAD' });
@@ -99,7 +99,7 @@ describe('a value over HTTP', () => {
     expect((await to(1, `${keys}/never-written`, { method: 'HEAD' })).status).toBe(404);
   });
 
-  it('is gone after a delete, which is remembered by its version', async () => {
+  it('gets 404 after a delete, with the version of the delete', async () => {
     await to(0, `${keys}/deleted`, { method: 'PUT', body: 'x' });
     const deleted = await to(1, `${keys}/deleted`, { method: 'DELETE' });
     expect(deleted.status).toBe(204);
@@ -118,7 +118,7 @@ describe('a value over HTTP', () => {
     expect(get.headers['content-length']).toBe('0');
   });
 
-  it('is not sent again to who has it (RFC 9110 §13.1.2)', async () => {
+  it('gets 304 if If-None-Match has its ETag (RFC 9110 §13.1.2)', async () => {
     const put = await to(0, `${keys}/cached`, { method: 'PUT', body: 'x' });
     const etag = String(put.headers.etag);
     for (const tags of [etag, `"other", W/${etag}`, '*']) {
@@ -155,7 +155,7 @@ describe('content types', () => {
     }
   });
 
-  it('do not let a browser run what was stored', async () => {
+  it('cannot make a browser run a stored page', async () => {
     await to(0, `${keys}/page`, { method: 'PUT', body: '<script>', headers: { 'content-type': 'text/html' } });
     expect((await to(0, `${keys}/page`)).headers).toMatchObject({
       'x-content-type-options': 'nosniff',
@@ -164,7 +164,7 @@ describe('content types', () => {
   });
 });
 
-describe('odd keys', () => {
+describe('unusual keys', () => {
   const escapeAll = (bytes: Buffer): string =>
     [...bytes].map((byte) => `%${byte.toString(16).padStart(2, '0')}`).join('');
 
@@ -185,7 +185,7 @@ describe('odd keys', () => {
     '__proto__',
     '👍',
     'x'.repeat(4096),
-  ])('%j is itself, percent-encoded and as base64url', async (key) => {
+  ])('%j round-trips, percent-encoded and as base64url', async (key) => {
     const bytes = Buffer.from(key);
     const value = `value of ${key}`;
     expect((await to(0, `${keys}/${escapeAll(bytes)}`, { method: 'PUT', body: value })).status).toBe(204);
@@ -194,7 +194,7 @@ describe('odd keys', () => {
     expect(encoded.body.toString()).toBe(value);
   });
 
-  it('that clients do not escape mean the same', async () => {
+  it('such as .. work escaped, unescaped and in an absolute URL', async () => {
     await to(0, `${keys}/%2e%2e`, { method: 'PUT', body: 'dots' });
     expect((await to(0, `${keys}/..`)).body.toString()).toBe('dots');
     expect((await to(0, `http://127.0.0.1:${cluster.ports[0]}${keys}/..`)).body.toString()).toBe('dots');
@@ -212,7 +212,7 @@ interface BatchOutcome {
   readonly problem?: { readonly code: string };
 }
 
-describe('while a member is away', { tags: 'thorough' }, () => {
+describe('while a member is down', { tags: 'thorough' }, () => {
   let small: TestCluster;
   beforeAll(async () => {
     small = await TestCluster.start({ nodes: 3, replicas: 3, absent: 1 });
@@ -221,7 +221,7 @@ describe('while a member is away', { tags: 'thorough' }, () => {
 
   const put = (path: string) => send({ port: small.ports[0] ?? 0, path: `${keys}/${path}`, method: 'PUT', body: 'x' });
 
-  it('a sloppy write counts another server, and names it, in the header, the status and the metrics', async () => {
+  it('a sloppy write counts a fallback, and its hint appears in the receipt, the status and the metrics', async () => {
     let kept = 0;
     for (let i = 0; i < 20; i += 1) {
       const response = await put(`sloppy-${i}?w=3`);
@@ -252,7 +252,7 @@ describe('while a member is away', { tags: 'thorough' }, () => {
     expect(codes).toEqual(new Set([204, 'TOO_FEW_REPLICAS']));
   });
 
-  it('each write of a batch is sloppy or strict, as it says', async () => {
+  it('each write of a batch obeys its own sloppy option', async () => {
     const keysOf = Array.from({ length: 20 }, (_, i) => `batch-${i}`);
     const codesOf = async (sloppy: boolean): Promise<Set<unknown>> => {
       const operations = keysOf.map((key) => ({ type: 'put', key, value: { json: 1 }, w: 3, sloppy }));

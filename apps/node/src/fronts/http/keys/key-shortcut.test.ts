@@ -13,7 +13,7 @@ beforeAll(async () => {
 });
 afterAll(() => cluster.close());
 
-/** Leaves out what differs from request to request. */
+/** Returns the answer as text, without the date, latencies and versions, which differ between requests. */
 async function answerTo(request: Omit<RawRequest, 'port'>, host: string): Promise<string> {
   const { status, headers, body } = await send({
     ...request,
@@ -39,8 +39,8 @@ it.each<Omit<RawRequest, 'port'>>([
   { path: `${keys}/written?w=3`, method: 'PUT', body: 'value' },
   { path: `${keys}/written?w=4`, method: 'PUT', body: 'value' },
   { path: `${keys}/written?w=3`, method: 'DELETE' },
-])('answers as the route does: %j', async (request) => {
-  // Capitals in the host leave a request to Hono.
+])('keyShortcut gives the same answer as the Hono route: %j', async (request) => {
+  // An uppercase host bypasses the shortcut.
   expect(await answerTo(request, 'localhost')).toEqual(await answerTo(request, 'LOCALHOST'));
 });
 
@@ -55,7 +55,7 @@ it.each([
   [false, 'GET', keys, { host: 'localhost' }],
   [false, 'HEAD', `${keys}/a`, { host: 'localhost' }],
   [false, 'POST', `${keys}/a/increment`, { host: 'localhost' }],
-])('takes a request (%s): %s %s %j', (isTaken, method, url, headers) => {
+])('keyShortcut handles the request (%s): %s %s %j', (isTaken, method, url, headers) => {
   const wait = (): Promise<Answer> => new Promise(() => undefined);
   const handlers = { GET: wait, PUT: wait, DELETE: wait };
   const shortcut = keyShortcut({ handlers, access: undefined, problemOf: () => expect.unreachable() });

@@ -2,7 +2,7 @@ import type { Receipt } from '@kv/quorum';
 import { expect, it } from 'vitest';
 import { receiptHeader } from './receipt-header.ts';
 
-it('is JSON in ASCII, with every field of the receipt and the names of the members', () => {
+it('receiptHeader returns ASCII JSON with every field of the receipt and the names of the members', () => {
   const repairs = { sent: 1, acknowledged: 2, needed: 3, held: 4 };
   const version = { ms: 1, counter: 2, actor: 'ab'.repeat(16) };
   const counts = { mode: 'sloppy', epoch: 7, needed: 2, got: 1 } as const;

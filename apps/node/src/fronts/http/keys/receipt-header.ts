@@ -3,7 +3,7 @@ import { formatVersion, type Receipt, type ReplicaAnswer } from '@kv/quorum';
 
 type NameOf = (id: string) => string;
 
-/** Joins the text directly: objects for `JSON.stringify` cost more than the read of a key in memory. */
+/** Concatenates strings, because building objects for `JSON.stringify` would cost more than reading a key from memory. */
 export function receiptHeader({ mode, epoch, needed, got, replicas, repairs }: Receipt, nameOf: NameOf): string {
   let answers = '';
   for (const answer of replicas) answers += `${answers === '' ? '' : ','}${replicaText(answer, nameOf)}`;

@@ -11,7 +11,7 @@ afterAll(() => cluster.close());
 
 const keys = '/v1/keyspaces/strong/keys';
 
-/** To the node with this number, 0 to 2. */
+/** Sends a request to the node with this index, 0 to 2. */
 function to(node: number, path: string, options: Omit<RawRequest, 'port' | 'path'> = {}): Promise<RawResponse> {
   return send({ port: cluster.ports[node] ?? 0, path, ...options });
 }
@@ -22,11 +22,11 @@ function put(node: number, key: string, body: string, headers: Record<string, st
 
 const etagOf = ({ headers }: RawResponse): string => String(headers.etag);
 
-describe('a number in a strong keyspace over HTTP', () => {
+describe('an increment in a strong keyspace over HTTP', () => {
   const add = (node: number, query = '', headers: Record<string, string> = {}): Promise<RawResponse> =>
     to(node, `${keys}/visits/increment${query}`, { method: 'POST', headers });
 
-  it('is added to, through any node, and once under one idempotency key', async () => {
+  it('works through any node, and adds only once per idempotency key', async () => {
     const idempotent = { 'idempotency-key': changeIdAt(Date.now(), '0123456789abcdef012') };
     const sums = [
       await add(0),
@@ -48,14 +48,14 @@ describe('a number in a strong keyspace over HTTP', () => {
     ]);
   });
 
-  it('tells a retry the sum that it made, not a later one', async () => {
+  it('returns the original sum to a retry, not a later sum', async () => {
     const idempotent = { 'idempotency-key': changeIdAt(Date.now(), 'fedcba9876543210fed') };
     const first = await add(0, '', idempotent);
     await add(1);
     expect((await add(2, '', idempotent)).body.toString()).toBe(first.body.toString());
   });
 
-  it('gets its time to live from the increment that creates it', async () => {
+  it('sets the time to live only when it creates the key', async () => {
     const deadlineAfter = async (ttl: string): Promise<number> => {
       await to(0, `${keys}/window/increment?ttl=${ttl}`, { method: 'POST' });
       return Date.parse(String((await to(1, `${keys}/window`)).headers['kv-deadline']));
@@ -66,7 +66,7 @@ describe('a number in a strong keyspace over HTTP', () => {
     expect(problemOf(await add(0, '?ttl=soon'))['code']).toBe('INVALID_TTL');
   });
 
-  it('stays within the bounds of a request', async () => {
+  it('obeys min and max', async () => {
     const stock = (query: string) => to(0, `${keys}/stock/increment?${query}`, { method: 'POST' });
     expect((await stock('by=2&max=2')).status).toBe(200);
     for (const query of ['by=-3&min=0', 'max=2']) {
@@ -101,7 +101,7 @@ describe('a number in a strong keyspace over HTTP', () => {
     expect(String((await to(0, `${keys}/guarded`)).body)).toBe('1');
   });
 
-  it('is left alone where a condition of the request does not hold', async () => {
+  it('fails with 412 if If-Match or If-None-Match does not hold', async () => {
     const known = etagOf(await add(0));
     expect((await add(1, '', { 'if-match': known })).status).toBe(200);
     for (const headers of [{ 'if-match': known }, { 'if-none-match': '*' }]) {
@@ -109,7 +109,7 @@ describe('a number in a strong keyspace over HTTP', () => {
     }
   });
 
-  it('is refused where there is none, and where the request is not one for it', async () => {
+  it('rejects a value that is not a number, invalid parameters, an eventual keyspace and GET', async () => {
     await put(0, 'name', 'Ada');
     const codes = [
       await to(0, `${keys}/name/increment`, { method: 'POST' }),
@@ -129,7 +129,7 @@ describe('a number in a strong keyspace over HTTP', () => {
 });
 
 describe('a key of a strong keyspace over HTTP', () => {
-  it('has the value that was put last, under a version that rises', async () => {
+  it('returns the last written value, and each write has a higher version', async () => {
     const first = await put(0, 'key', 'first', { 'content-type': 'text/plain' });
     expect([first.status, first.headers['kv-outcome']]).toEqual([204, 'applied']);
     expect(`"${String(first.headers['kv-version'])}"`).toBe(etagOf(first));
@@ -149,7 +149,7 @@ describe('a key of a strong keyspace over HTTP', () => {
     expect(gone.headers['kv-version']).toBe(deleted.headers['kv-version']);
   });
 
-  it('says in its receipt what each owner answered', async () => {
+  it('has a receipt with the answer of each owner', async () => {
     const changed = await put(0, 'receipt', 'x');
     const receipt = JSON.parse(String(changed.headers['kv-receipt'])) as Record<string, unknown>;
     expect(receipt).toMatchObject({ mode: 'strict', epoch: 1, needed: 2, got: 2 });
@@ -162,7 +162,7 @@ describe('a key of a strong keyspace over HTTP', () => {
     expect(got).toMatchObject({ needed: 2, got: 2 });
   });
 
-  it('is compared and set by If-Match, and created by If-None-Match', async () => {
+  it('supports compare-and-set with If-Match, and create-only with If-None-Match', async () => {
     const created = await put(0, 'cas', 'one', { 'if-none-match': '*' });
     expect(created.status).toBe(204);
     const again = await put(1, 'cas', 'other', { 'if-none-match': '*' });
@@ -206,7 +206,7 @@ describe('a key of a strong keyspace over HTTP', () => {
     expect((await to(2, `${keys}/conditional`)).body.toString()).toBe(written === 204 ? 'y' : 'x');
   });
 
-  it('without a value matches no condition, and a read of it ignores them', async () => {
+  it('without a value fails If-Match on a write, and gets 404 on a conditional read', async () => {
     const headers = { 'if-match': '*' };
     expect((await put(0, 'nothing', 'x', headers)).status).toBe(412);
     expect((await to(0, `${keys}/nothing`, { headers })).status).toBe(404);
@@ -218,7 +218,7 @@ describe('a key of a strong keyspace over HTTP', () => {
     ['if-match', ''],
     ['if-match', '"a" b'],
     ['if-none-match', '018bcfe568000000-00000000000000000000000000000001'],
-  ])('refuses the condition %s: %s, which is none', async (header, value) => {
+  ])('rejects the malformed condition %s: %s', async (header, value) => {
     const response = await put(0, 'untouched', 'x', { [header]: value });
     expect(problemOf(response)).toMatchObject({ status: 400, code: 'INVALID_CONDITION' });
     expect((await to(0, `${keys}/untouched`)).status).toBe(404);
@@ -231,7 +231,7 @@ describe('a key of a strong keyspace over HTTP', () => {
     ['GET', 'r=1'],
     ['GET', 'level=all'],
     ['PUT', 'sloppy=true'],
-  ])('refuses %s with %s by name', async (method, parameter) => {
+  ])('rejects %s with %s, and names the parameter', async (method, parameter) => {
     const response = await to(0, `${keys}/untouched?${parameter}`, { method, ...(method === 'PUT' && { body: 'x' }) });
     expect(problemOf(response)).toMatchObject({ status: 400, code: 'NOT_SUPPORTED' });
     expect(response.body.toString()).toContain(parameter.split('=')[0]);

@@ -15,7 +15,7 @@ afterAll(async () => {
 });
 
 const keys = '/v1/keyspaces/default/keys';
-/** How far the time that a node or a client goes by may be from this process's, all on one machine: an answer takes time. */
+/** The tolerated difference between this process's clock and the time that a node or client uses. Answers take time to arrive. */
 const clockErrorMs = 1000;
 
 function to(node: number, path: string, options: Omit<RawRequest, 'port' | 'path'> = {}): Promise<RawResponse> {
@@ -40,7 +40,7 @@ describe('time to live over HTTP', () => {
     ['30d', 2_592_000_000],
     ['20000d', 1_728_000_000_000],
     [`${70 * 365 * 86_400}s`, 70 * 365 * 86_400_000],
-  ])('ttl=%s gives a deadline so long after the write', async (ttl, ms) => {
+  ])('ttl=%s sets the deadline to the time of the write plus the ttl', async (ttl, ms) => {
     const begunAt = Date.now();
     await put('units', ttl);
     const writtenAt = Date.parse(String((await to(1, 'units')).headers['kv-deadline'])) - ms;
@@ -48,7 +48,7 @@ describe('time to live over HTTP', () => {
     expect(writtenAt).toBeLessThanOrEqual(Date.now() + clockErrorMs);
   });
 
-  it('ends in a 404 that still names the version', async () => {
+  it('an expired value gets a 404 that still names the version', async () => {
     const version = await put('short', '200ms');
     await eventually(async () => (await to(1, 'short')).status === 404);
     const gone = await to(2, 'short?r=3');
@@ -56,7 +56,7 @@ describe('time to live over HTTP', () => {
     expect(problemOf(gone)).toMatchObject({ code: 'KEY_NOT_FOUND' });
   });
 
-  it('may be as long as 48 bits of milliseconds, with a deadline that RFC 3339 can say, and 0 is for ever', async () => {
+  it('accepts up to 2^48-1 ms with the deadline capped at the year 9999, and 0 means no expiry', async () => {
     await put('long', `${2 ** 48 - 1}ms`);
     expect((await to(1, 'long')).headers['kv-deadline']).toBe('9999-12-31T23:59:59.999Z');
     await put('long', '0');
@@ -102,13 +102,13 @@ describe('time to live over HTTP', () => {
     expect(problemOf(await send({ ...request, body: '{"ttlMs":1800000000000}' }))['code']).toBe('INVALID_TTL');
   });
 
-  it.each(['GET', 'DELETE'])('a %s takes none', async (method) => {
+  it.each(['GET', 'DELETE'])('a %s rejects the ttl parameter', async (method) => {
     expect(problemOf(await to(0, 'any?ttl=5', { method }))).toMatchObject({ code: 'UNKNOWN_PARAMETER' });
   });
 });
 
 describe('time to live in the SDK', () => {
-  it('is that of HTTP: expiresAt is the deadline', async () => {
+  it('expiresAt equals the KV-Deadline header over HTTP', async () => {
     const values = kv.keyspace<string>();
     const begunAt = Date.now();
     await values.set('sdk', 'value', { ttlMs: 60_000 });
@@ -120,7 +120,7 @@ describe('time to live in the SDK', () => {
     expect(await values.getEntry('sdk')).toMatchObject({ found: true, expiresAt: undefined });
   });
 
-  it('ends in absence under the version of the value', async () => {
+  it('getEntry reports an expired value as absent, with its version', async () => {
     const values = kv.keyspace<string>();
     const { version } = await values.set('brief', 'value', { ttlMs: 150 });
     await eventually(async () => (await values.get('brief')) === undefined);

@@ -1,4 +1,4 @@
-/** Makes the put or the delete of one key, for a request of its own or within a batch. */
+/** Runs the put or delete of one key, for a single request or within a batch. */
 import {
   type Caller,
   type Entrance,

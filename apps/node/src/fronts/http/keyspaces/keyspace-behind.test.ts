@@ -1,4 +1,4 @@
-/** A change that some members do not go by yet is made all the same: 202, and who they are. */
+/** A change that some members have not confirmed yet still succeeds: the answer is 202, and names those members. */
 import { Readable } from 'node:stream';
 import type { HttpBindings } from '@hono/node-server';
 import type { DataMember, TopologyChangeResult } from '@kv/cluster-node';
@@ -46,8 +46,11 @@ describe('a change of a keyspace', () => {
     ['PUT', 201],
     ['PATCH', 200],
     ['DELETE', 204],
-  ])('by %s is answered %i where every member goes by it, else 202 with their names', async (method, status) => {
-    expect(await ask(method, [])).toEqual({ status, behind: null });
-    expect(await ask(method, [ids[2]!])).toEqual({ status: 202, behind: '["n\\u0153ud-3"]' });
-  });
+  ])(
+    'by %s gets %i if all members have confirmed it, and otherwise 202 with the names of the others',
+    async (method, status) => {
+      expect(await ask(method, [])).toEqual({ status, behind: null });
+      expect(await ask(method, [ids[2]!])).toEqual({ status: 202, behind: '["n\\u0153ud-3"]' });
+    },
+  );
 });

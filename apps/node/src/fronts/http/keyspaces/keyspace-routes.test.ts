@@ -58,12 +58,12 @@ describe('keyspaces over HTTP', () => {
     });
   });
 
-  it('have no copies in a data centre without servers', async () => {
+  it('cannot have replicas in a data centre without servers', async () => {
     const made = await ask('PUT', '/v1/keyspaces/wide', { replicas: { berlin: 1 } });
     expect(made).toMatchObject({ status: 400, json: { code: 'INVALID_KEYSPACE' } });
   });
 
-  it('have no ETag: what depends on one is not done', async () => {
+  it('have no ETag, so If-Match with a tag fails with 412', async () => {
     const tagged = { headers: { 'if-match': '"1"' } };
     await ask('PUT', '/v1/keyspaces/untagged', {});
     const refused = await ask('DELETE', '/v1/keyspaces/untagged?confirm=untagged', undefined, tagged);
@@ -71,7 +71,7 @@ describe('keyspaces over HTTP', () => {
     expect((await ask('PATCH', '/v1/keyspaces/untagged', {}, { headers: { 'if-match': '*' } })).status).toBe(200);
   });
 
-  it('a creation that is tried again under its idempotency key is the same one', async () => {
+  it('a creation that is retried with the same idempotency key returns the same result', async () => {
     const headers = { 'idempotency-key': changeIdAt(Date.now(), '0123456789abcdef012') };
     const quoted = { 'idempotency-key': `"${headers['idempotency-key'].toUpperCase()}"` };
     const first = await ask('PUT', '/v1/keyspaces/once', {}, { headers });
@@ -84,7 +84,7 @@ describe('keyspaces over HTTP', () => {
     });
   });
 
-  it('a change that is tried again when it is forgotten may have been made, which is said and described', async () => {
+  it('a retry after 16 newer changes gets OPERATION_FORGOTTEN with an unknown outcome, as OpenAPI documents', async () => {
     const headers = { 'idempotency-key': changeIdAt(Date.now(), '0123456789abcdef012') };
     const path = '/v1/keyspaces/forgotten';
     expect((await ask('PUT', path, {}, { headers })).status).toBe(201);
@@ -103,7 +103,7 @@ describe('keyspaces over HTTP', () => {
     expect((await ask('GET', path)).json).toMatchObject({ ttlMs: 16 });
   });
 
-  it('an idempotency key tells a time that is not to come', async () => {
+  it('an idempotency key must be a version 7 UUID whose time is not in the future', async () => {
     const refusal = async (key: string): Promise<unknown> => {
       const headers = { 'idempotency-key': key };
       const { status, json } = await ask('PUT', '/v1/keyspaces/never', {}, { headers });

@@ -111,7 +111,7 @@ function labelled({ counts, sumMs }: Histogram, operation: string, outcome?: str
   return { counts, sumMs, labels: `operation="${operation}"${outcome === undefined ? '' : `,outcome="${outcome}"`}` };
 }
 
-/** Formats the histogram itself: that of prom-client takes only single observations, and allocates for each. */
+/** Formats the histogram by hand, because prom-client's Histogram takes only single observations, and allocates for each. */
 function describeHistogram(name: string, help: string, series: readonly Series[]): string {
   const lines = [`# HELP ${name} ${help}`, `# TYPE ${name} histogram`];
   for (const { labels, counts, sumMs } of series) {

@@ -5,7 +5,7 @@ import { addDataCentreMetrics } from './data-centre-metrics.ts';
 const berlin = { name: 'berlin', reachable: true, behind: false, waitingWrites: 0, completeUntil: 1_800_000_000_500 };
 const paris = { name: 'paris', reachable: false, behind: true, waitingWrites: 7, oldestWaitingMs: 9000 };
 
-it('exports each data centre, leaves out an unknown moment, and forgets a data centre that is gone', async () => {
+it('addDataCentreMetrics exports each data centre, omits an unknown completeUntil, and drops data centres that are gone', async () => {
   const registry = new Registry();
   const record = addDataCentreMetrics(registry);
   const samples = async () => (await registry.metrics()).split('\n').filter((line) => line.startsWith('kv_'));

@@ -1,4 +1,4 @@
-/** Compares the texts and queries about a node's metrics with the metrics that it has. */
+/** Checks the manual, the alert rules and the Grafana dashboard against the metrics that a node exports. */
 import { readFileSync } from 'node:fs';
 import { countRequest, createCounters, createDurations } from '@kv/cluster-node/internal';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -59,7 +59,7 @@ function labelsOf(name: string): string[] {
 }
 
 it.skipIf(process.platform !== 'linux')(
-  'docs/reference/metrics.md has every metric of ours, its labels and its meaning',
+  'docs/reference/metrics.md lists every kv_ metric with its labels and help text',
   () => {
     const rows = [...document.matchAll(/^\| `(\w+)(?:\{([\w,]+)\})?` \| ([^|]+) \|.*\|$/gm)];
     const documented = rows.map(([, name = '', labels = '', meaning]) => [name, labels, meaning]);
@@ -84,7 +84,7 @@ it.each([
   expect(exported.split('\n')).toContain(sample);
 });
 
-it('the buckets of a histogram have what lasted so long or shorter', () => {
+it('describeDurations writes cumulative buckets: each counts the requests up to its bound', () => {
   const [counters, durations] = [createCounters(), createDurations()];
   for (const ms of [0.25, 3, 3, 700, 60_000]) countRequest({ counters, durations }, 'writesApplied', ms);
   const samples = describeDurations(durations).split('\n');
@@ -109,7 +109,7 @@ function queriesIn(part: unknown): string[] {
 describe.each(['deploy/prometheus/rules.yaml', 'deploy/grafana/kv.json'])('%s', (path) => {
   const file = parse(read(path)) as unknown;
 
-  it('asks only for metrics and label values that exist', () => {
+  it('queries only metrics and label values that exist', () => {
     const selectors = queriesIn(file).flatMap((query) => [
       ...query.matchAll(/\b((?:kv|nodejs|process)_\w+)(?:\{([^}]*)\})?/g),
     ]);
@@ -134,7 +134,7 @@ describe('the alerts', () => {
   const { groups } = parse(read('deploy/prometheus/rules.yaml')) as { groups: { rules: Rule[] }[] };
   const rules = groups.flatMap((group) => group.rules);
 
-  it('lead to a section that says what to do', () => {
+  it('each link to a runbook section that exists', () => {
     const headings = (path: string): string[] =>
       [...read(path).matchAll(/^#+ (.*)$/gm)].map(([, heading = '']) =>
         heading
@@ -149,7 +149,7 @@ describe('the alerts', () => {
     expect(lost).toEqual([]);
   });
 
-  it('are all tried', () => {
+  it('each have a test in rules.test.yaml', () => {
     const tests = read('deploy/prometheus/rules.test.yaml');
     expect(rules.filter(({ alert }) => !tests.includes(`alertname="${alert}"`))).toEqual([]);
   });

@@ -278,7 +278,7 @@ export class NodeMetrics {
     this.#metrics.set(name, isCounter ? new Counter(options) : new Gauge(options));
   }
 
-  /** The metric was reset before, so that adding is setting. */
+  /** The metric was reset before, so `inc` sets its value. */
   #set({ name, outcome }: MetricName, value: number): void {
     const metric = this.#metrics.get(name);
     if (outcome === undefined) metric?.inc(value);

@@ -17,7 +17,7 @@ function statusWithHints(hintsOf: (number: number) => object) {
   return { members, hints } as unknown as NodeStatus;
 }
 
-it('names the eight clocks that are furthest ahead or behind', async () => {
+it('addClockOffsetMetric exports the eight clocks that are furthest ahead or behind', async () => {
   const registry = new Registry();
   const offsets: Record<number, number> = { 70: -9000, 150: 4000 };
   const clockOffsets = numbers.map((number) => ({ member: `id-${number}`, offsetMs: offsets[number] ?? 1 }));
@@ -27,7 +27,7 @@ it('names the eight clocks that are furthest ahead or behind', async () => {
   expect(samples).toMatchObject({ 'node-70': -9, 'node-150': 4 });
 });
 
-it('names the eight owners with the most hints, and joins the rest', async () => {
+it('addHintMetrics labels the eight owners with the most hints, and combines the rest as (others)', async () => {
   const registry = new Registry();
   const hintsOf = (number: number) => ({ count: number, bytes: 10, oldestAgeMs: number === 5 ? 9000 : 1000 });
   addHintMetrics(registry)(statusWithHints(hintsOf));
@@ -37,7 +37,7 @@ it('names the eight owners with the most hints, and joins the rest', async () =>
   expect(await samplesOf(registry, 'kv_hints_oldest_seconds')).toMatchObject({ 'node-200': 1, '(others)': 9 });
 });
 
-it('keeps dropped hints under one label when other owners get more hints', async () => {
+it('addHintMetrics keeps the labels of dropped hints stable when the ranking of owners changes', async () => {
   const registry = new Registry();
   const record = addHintMetrics(registry);
   const droppedAfter = async (countOf: (number: number) => number) => {

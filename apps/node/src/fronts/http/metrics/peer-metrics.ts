@@ -29,16 +29,16 @@ export function addClockOffsetMetric(registry: Registry): SetMetrics {
   };
 }
 
-/** Returns the function that sets the metrics. They name the owners with the most hints, and join the rest. */
+/** Returns the function that sets the metrics. They label the owners with the most hints, and combine the rest. */
 export function addHintMetrics(registry: Registry): SetMetrics {
   const options = (name: string, help: string) => ({ name, help, labelNames: ['owner'], registers: [registry] });
   const queued = new Gauge(options('kv_hints_queued', 'Hints kept here, by the owner that they are for.'));
   const bytes = new Gauge(options('kv_hints_bytes', 'Bytes of these hints, uncompressed.'));
   const oldest = new Gauge(options('kv_hints_oldest_seconds', 'Age of the oldest of these hints.'));
   const dropped = new Counter(options('kv_hints_dropped_total', countedBy.hintsDropped[1]));
-  // A counter must never fall, so dropped hints stay under their first label: only the first owners with any are named.
+  // A counter must never fall, so dropped hints keep their first label. Only the first owners with dropped hints get their own.
   const drops = new Map<string, { readonly isNamed: boolean; readonly count: number }>();
-  /** The hints of unnamed owners that have departed, and that the status no longer lists. */
+  /** The dropped hints of owners under `(others)` that the status no longer lists. */
   let ofForgotten = 0;
   return (status) => {
     for (const metric of [queued, bytes, oldest, dropped]) metric.reset();

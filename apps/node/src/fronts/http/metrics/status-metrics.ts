@@ -4,7 +4,7 @@ import { Gauge, type Registry } from 'prom-client';
 
 const problems: readonly HealthProblem[] = ['cannot-sync', 'cannot-read', 'no-room', 'no-majority', 'damaged'];
 
-/** The member's judgement of itself, and the failures that the cluster can still bear. */
+/** The member's own health, and how many more node failures the cluster can survive. */
 export function addHealthMetrics(registry: Registry): (status: NodeStatus) => void {
   const registers = [registry];
   const unhealthy = new Gauge({
@@ -29,7 +29,7 @@ export function addHealthMetrics(registry: Registry): (status: NodeStatus) => vo
   };
 }
 
-/** The folders that this node has of members that healing removed. */
+/** The data folders on this node that belonged to members which healing removed. */
 export function addHandBackMetrics(registry: Registry): (status: NodeStatus) => void {
   const registers = [registry];
   const folders = new Gauge({

@@ -26,7 +26,7 @@ export function jsonAnswer(description: string, schema: z.ZodType): JsonAnswer {
   return { description, content: { 'application/json': { schema: resolver(schema) } } };
 }
 
-/** One response for each status, naming every problem that has it. */
+/** Returns one response for each status, which lists all problem codes with that status. */
 export function problemResponses(statuses: readonly number[]): Responses {
   return Object.fromEntries(
     statuses.map((status) => {

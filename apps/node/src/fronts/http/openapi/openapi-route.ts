@@ -1,4 +1,4 @@
-/** `GET /openapi.json`: the description of the API, generated from the routes that there are. */
+/** `GET /openapi.json`: the description of the API, generated from the registered routes. */
 import type { HttpBindings } from '@hono/node-server';
 import type { Hono } from 'hono';
 import { describeRoute, generateSpecs, loadVendor } from 'hono-openapi';

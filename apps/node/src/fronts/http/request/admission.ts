@@ -60,7 +60,7 @@ export async function enter(
 }
 
 /**
- * Reads the body of a write that has entered. A body without a declared length is admitted chunk by chunk.
+ * Reads the body of a write after {@link enter}. A body without a declared length is admitted chunk by chunk.
  * @throws RequestError BUSY
  * @throws Problem VALUE_TOO_LARGE, INVALID_BODY
  */

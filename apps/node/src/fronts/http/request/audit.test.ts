@@ -14,7 +14,7 @@ function startingNode(noted: unknown[] = []): HttpApp {
   });
 }
 
-it('only the routes that change keys are not logged', () => {
+it('isAudited covers every changing route, except those that change only keys', () => {
   const changing = startingNode().routes.filter(({ method }) => !['ALL', 'GET', 'HEAD'].includes(method));
   const unlogged = changing
     .filter(({ method, path }) => !isAudited(method, path))
@@ -22,7 +22,7 @@ it('only the routes that change keys are not logged', () => {
   expect(new Set(unlogged)).toEqual(new Set(['keys', 'atomic', 'batch']));
 });
 
-it('a request that may have changed the cluster is written down, with who sent it and what came of it', async () => {
+it('auditChanges logs each request that may change the cluster, with its sender and result, and without secrets', async () => {
   const noted: unknown[] = [];
   const app = startingNode(noted);
   app.post('/v1/new', (context) => context.body(null, 204));

@@ -12,12 +12,12 @@ import { callerIn, isReading } from './authentication.ts';
 const dataPaths = /^\/v1\/keyspaces\/[^/]*\/(keys|batch|atomic)\b/;
 /** `kv backup --follow` deletes copied log segments and reports its progress every few seconds. */
 const followerPaths = /^\/v1\/backups\/[^/]+\/(log\/|stored$)/;
-/** Any other path without a route may be a mistyped path of a key. */
+/** Only these paths are logged without a matching route. Any other may be a mistyped path that contains a key. */
 const pathsWithoutKeys = /^\/v1\/(cluster|access|backups)\b/;
 
 const details = new WeakMap<IncomingMessage, object>();
 
-/** Adds objects that the path does not name to the request's line. */
+/** Adds details that the path does not show to the request's audit line. */
 export function addToAudit(incoming: IncomingMessage, more: object): void {
   details.set(incoming, { ...details.get(incoming), ...more });
 }
@@ -26,7 +26,7 @@ export function isAudited(method: string, path: string): boolean {
   return !isReading(method) && !dataPaths.test(path) && !followerPaths.test(path);
 }
 
-/** It must come before the authentication, so that it also sees the requests that are refused there. */
+/** Register it before the authentication, so that it also sees the requests that are refused there. */
 export function auditChanges(log: Pick<Log, 'info'>): MiddlewareHandler<{ Bindings: HttpBindings }> {
   return async (context, next) => {
     const { path, method } = context.req;

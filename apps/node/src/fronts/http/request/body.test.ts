@@ -3,7 +3,7 @@ import { Socket } from 'node:net';
 import { describe, expect, it } from 'vitest';
 import { readBoundedBody } from './body.ts';
 
-/** A request whose client went away before anybody asked for the body. */
+/** Returns a request whose client disconnected before its body was read. */
 async function broken(received: string, error?: Error): Promise<IncomingMessage> {
   const incoming = new IncomingMessage(new Socket());
   if (received !== '') incoming.push(received);
@@ -13,12 +13,15 @@ async function broken(received: string, error?: Error): Promise<IncomingMessage>
   return incoming;
 }
 
-describe('the body of a request', () => {
+describe('readBoundedBody', () => {
   it.each([
     ['nothing', '', undefined],
     ['a part of it', 'x', undefined],
     ['a part of it, with an error,', 'x', new Error('aborted')],
-  ])('is lost where %s had come when the connection broke, before it was read', async (_name, received, error) => {
-    await expect(readBoundedBody(await broken(received, error), 100)).rejects.toMatchObject({ code: 'INVALID_BODY' });
-  });
+  ])(
+    'rejects with INVALID_BODY if %s had arrived when the connection broke before the call',
+    async (_name, received, error) => {
+      await expect(readBoundedBody(await broken(received, error), 100)).rejects.toMatchObject({ code: 'INVALID_BODY' });
+    },
+  );
 });

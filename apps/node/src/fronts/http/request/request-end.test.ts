@@ -9,7 +9,7 @@ import { onceEnded, whileHandled } from './request-end.ts';
 let server: Server;
 afterEach(() => void server.close());
 
-/** A server whose requests are worked on until the test lets them go. */
+/** Starts a server whose handlers stay busy until the test calls `finish`. */
 async function serve() {
   const ended: string[] = [];
   const work: (() => void)[] = [];
@@ -30,8 +30,8 @@ async function serve() {
   return { ended, work, connections, socket, ask, finish };
 }
 
-describe('a request over HTTP', () => {
-  it('is over when its response has left', async () => {
+describe('onceEnded', () => {
+  it('fires when the response has been sent', async () => {
     const { ended, work, socket, ask, finish } = await serve();
     ask('/a');
     await eventually(() => work.length === 1);
@@ -41,7 +41,7 @@ describe('a request over HTTP', () => {
     socket.destroy();
   });
 
-  it('is not over while it is worked on, though its connection broke', async () => {
+  it('waits for the handler, even if the connection broke', async () => {
     const { ended, work, connections, socket, ask, finish } = await serve();
     for (const path of ['/a', '/b', '/c']) ask(path);
     await eventually(() => work.length === 3);

@@ -5,8 +5,8 @@ import { decodeKey, keyAddress, parseRequestTarget, routingPath } from './reques
 const utf8 = (text: string): Uint8Array => new Uint8Array(Buffer.from(text, 'utf8'));
 const latin1 = (bytes: string): string => Buffer.from(bytes, 'utf8').toString('latin1');
 
-describe('the request target', () => {
-  it('keeps the path as it came', () => {
+describe('parseRequestTarget', () => {
+  it('keeps the path percent-encoded', () => {
     const { path, parameters } = parseRequestTarget('/v1/keyspaces/default/keys/a%2Fb%252F..?r=2&timeout=10');
     expect(path).toBe('/v1/keyspaces/default/keys/a%2Fb%252F..');
     expect([...parameters]).toEqual([
@@ -16,7 +16,7 @@ describe('the request target', () => {
     expect(keyAddress(path)).toEqual({ keyspace: 'default', key: 'a%2Fb%252F..' });
   });
 
-  it('takes the absolute form that proxies send', () => {
+  it('accepts the absolute form that proxies send', () => {
     expect(parseRequestTarget('http://host:1/livez?x=1').path).toBe('/livez');
     expect(parseRequestTarget('HTTP://host').path).toBe('/');
     expect(routingPath('http://host/v1/keyspaces/a/keys/%2F?r=1')).toBe('/v1/keyspaces/a/keys/%2F');
@@ -31,7 +31,7 @@ describe('the request target', () => {
   });
 });
 
-describe('a key in the path', () => {
+describe('decodeKey', () => {
   it.each([
     ['%2F', '/'],
     ['%25', '%'],
@@ -44,7 +44,7 @@ describe('a key in the path', () => {
     ['%EF%BB%BFx', '\uFEFFx'],
     ['__proto__', '__proto__'],
     [latin1('é'), 'é'],
-  ])('%j is %j', (segment, key) => {
+  ])('decodes %j as %j', (segment, key) => {
     expect(decodeKey(segment, undefined)).toEqual(utf8(key));
   });
 
@@ -66,7 +66,9 @@ describe('a key in the path', () => {
     expect(() => decodeKey(segment, 'base64url')).toThrow(/base64url/);
   });
 
-  it('takes any text percent-encoded and any bytes as base64url, padded or not', { tags: 'thorough' }, () => {
+  it('decodes any percent-encoded text, and any bytes as base64url with or without padding', {
+    tags: 'thorough',
+  }, () => {
     fc.assert(
       fc.property(fc.string({ unit: 'binary', minLength: 1 }), (key) => {
         expect(decodeKey(encodeURIComponent(key), undefined)).toEqual(utf8(key));

@@ -32,7 +32,7 @@ async function page(node: number, query: string): Promise<{ items: Item[]; curso
   return JSON.parse(response.body.toString()) as { items: Item[]; cursor?: string };
 }
 
-/** Page after page, each at another node. */
+/** Fetches all pages, each from another node. */
 async function items(query: string): Promise<Item[]> {
   const found: Item[] = [];
   let cursor: string | undefined;
@@ -54,7 +54,7 @@ async function put(path: string, body: string | Uint8Array, contentType?: string
 }
 
 describe('a scan over HTTP', () => {
-  it('lists keys with values, in order within a hash tag, each page going on at another node', async () => {
+  it('lists keys and values in order within a hash tag, and a cursor works on any node', async () => {
     const versions: string[] = [];
     for (let n = 0; n < 9; n += 1) versions.push(await put(`%7Buser%3A1%7D%2F${n}`, `{"n":${n}}`, 'application/json'));
     await put('%7Buser%3A2%7D%2F0', 'x');
@@ -83,7 +83,7 @@ describe('a scan over HTTP', () => {
     expect((await keysOf('order=descending&gt=order1&lte=order4')).join('')).toBe('432');
   });
 
-  it('writes each value in one form, as its content type says, and alters none', async () => {
+  it('returns each value unchanged as json, text or base64, according to its content type', async () => {
     const body = Buffer.from([0xff, 0, 0x7b]);
     await put('form%2Fa', '{ "big": 12345678901234567890, "a": 1, "a": 2 }\n', 'application/json');
     await put('form%2Fb', 'not json', 'application/problem+json');
@@ -114,7 +114,7 @@ describe('a scan over HTTP', () => {
     });
   });
 
-  it('takes and gives any key: text as it is, others in base64url, which a get takes', async () => {
+  it('returns UTF-8 keys as text and other keys as base64url, in forms that GET accepts', async () => {
     const tag = (name: string): string => `any:${name}`;
     const texts = ['/', '%', '..', 'é', '\0', ' +&=?#', '"\\', '\u{1f600}', 'x'.repeat(4000)].map(tag);
     for (const text of texts) await put(encodeURIComponent(text), 'x');
@@ -140,7 +140,7 @@ describe('a scan over HTTP', () => {
     expect(await items(`prefix=${longest.slice(1)}`)).toHaveLength(1);
   });
 
-  it('gives pages of many large values that fit into memory', async () => {
+  it('limits the size of a page with large values', async () => {
     const value = createHash('sha512').update('seed').digest('hex').repeat(2400);
     for (let n = 0; n < 8; n += 1) await put(`large%2F${n}`, value, 'text/plain');
     const first = await to(0, '?prefix=large%2F');
@@ -155,7 +155,7 @@ describe('a scan over HTTP', () => {
   });
 });
 
-describe('a scan that is asked for wrongly', () => {
+describe('a scan over HTTP rejects', () => {
   it.each([
     ['limit=0', 'INVALID_LIMIT'],
     ['limit=1001', 'INVALID_LIMIT'],
@@ -183,7 +183,7 @@ describe('a scan that is asked for wrongly', () => {
     expect(problemOf(response)).toMatchObject({ status: 400, code });
   });
 
-  it('with the cursor of another scan, or of none', async () => {
+  it('the cursor of another scan, and a corrupted cursor', async () => {
     for (let n = 0; n < 4; n += 1) await put(`mixed${n}`, 'x');
     const { cursor = '' } = await page(0, 'prefix=mixed&limit=1');
     expect(problemOf(await to(1, `?prefix=mixe&cursor=${cursor}`))).toMatchObject({ code: 'INVALID_CURSOR' });
@@ -191,7 +191,7 @@ describe('a scan that is asked for wrongly', () => {
     expect(problemOf(await to(1, `?prefix=mixed&cursor=${damaged}`))).toMatchObject({ code: 'INVALID_CURSOR' });
   });
 
-  it('for another number of replicas than a strong keyspace asks, which is listed like any other', async () => {
+  it('the parameter r in a strong keyspace, which can otherwise be scanned like any other', async () => {
     const strong = '/v1/keyspaces/strong';
     const ask = (path: string, more = {}) => send({ port: cluster.ports[1] ?? 0, path: `${strong}${path}`, ...more });
     await ask('', { method: 'PUT', body: '{"mode":"strong"}' });
@@ -207,7 +207,7 @@ describe('a scan that is asked for wrongly', () => {
     expect(problemOf(await ask('/keys?r=1'))).toMatchObject({ status: 400, code: 'NOT_SUPPORTED' });
   });
 
-  it('of a keyspace that is not there', async () => {
+  it('an unknown keyspace', async () => {
     const response = await withStoppedClock(() =>
       send({ port: cluster.ports[0] ?? 0, path: '/v1/keyspaces/nowhere/keys' }),
     );

@@ -35,7 +35,7 @@ export function addScanRoutes(app: Hono<{ Bindings: HttpBindings }>, dependencie
       ),
     );
     const headers = { 'content-type': 'application/json', 'cache-control': 'no-cache' };
-    // JSON can be six times as long as its values. It waits for a slow client outside the heap.
+    // JSON can be six times as long as its values. As a Buffer it stays off the heap while a slow client reads it.
     const body = Buffer.from(pageAnswer(result, encoding, nameOf));
     entrance.admission.grow(share, Math.max(0, body.length - share.bytes));
     return new Response(body, { headers });

@@ -15,7 +15,7 @@ async function open(budget: ByteBudget, ...sizes: number[]): Promise<() => Promi
   return async () => new TextDecoder().decode((await reader.read()).value);
 }
 
-it('lets one large batch exceed the budget, ends other large streams with BUSY, and keeps quiet ones', async () => {
+it('eventStream lets one large batch exceed the budget, ends other large streams with BUSY, and keeps quiet streams', async () => {
   const budget = new ByteBudget({ total, perClient: total });
   const first = await open(budget, 1, 2 * total);
   const second = await open(budget, 1, 2 * total);

@@ -4,7 +4,7 @@ import { type BudgetShare, RequestError } from '@kv/cluster-node';
 import type { Problem } from '../../../base/problem-details.ts';
 
 export interface ServerEvent {
-  /** JSON text. An event without it only moves the id. */
+  /** JSON text. An event without data only advances the id. */
   readonly data?: string | undefined;
   /** A client that reconnects sends the last id as `Last-Event-ID`. */
   readonly id?: string | undefined;
@@ -27,7 +27,7 @@ const smallBatchBytes = 16 * 1024;
 const headers = {
   'content-type': 'text/event-stream',
   'cache-control': 'no-store',
-  // Without it nginx holds events back.
+  // Without this header nginx buffers events.
   'x-accel-buffering': 'no',
   // A node that stops need not wait for the client to close the connection.
   connection: 'close',
@@ -57,7 +57,7 @@ export async function eventStream(
     share.force(bytes + heldBytes + chunk.length);
     return chunk;
   };
-  // `start` removes the chunk, because its closure lives as long as the stream.
+  // `start` pops the chunk from this array, because its closure would keep the chunk alive as long as the stream.
   const unsent = [await nextChunk()];
   const source: UnderlyingSource<Uint8Array> = {
     start: (stream) => stream.enqueue(unsent.pop() as Buffer),

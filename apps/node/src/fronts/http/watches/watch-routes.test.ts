@@ -50,7 +50,7 @@ async function codeOf(path: string) {
   return [response.status, ((await response.json()) as { code: string }).code];
 }
 
-it('at a local level, gives a stream no state that is older than its last id', async () => {
+it('a watch at a local read level sends no state older than its Last-Event-ID', async () => {
   await send('PUT', 'local', '{"readLevel":"local-quorum"}');
   await send('PUT', 'local/keys/key', '1');
   const first = await open(0, 'local/watch/key');
@@ -64,7 +64,7 @@ it('at a local level, gives a stream no state that is older than its last id', a
   await stream.close();
 });
 
-it('gives a stream the value of the keyspace that has taken the name, although its version is older', async () => {
+it('after a rename replaces its keyspace, a watch sends the new value, although that has an older version', async () => {
   for (const name of ['restored', 'live']) {
     await send('PUT', name, '{}');
     await send('PUT', `${name}/keys/key`, `"${name}"`);
@@ -106,7 +106,7 @@ describe('GET …/changes', () => {
     await send('PUT', 'sessions', '{"changesKeptMs":60000}');
     const stream = await open(1, 'sessions/changes');
     expect(await stream.next()).toEqual({ type: 'synced' });
-    // A value can expire before the stream has read it. Then the next one lives longer.
+    // A value can expire before the stream has read it. Then retry with a longer ttl.
     for (let ms = 300, type; type !== 'set'; ms *= 2) {
       await send('PUT', `sessions/keys/s${ms}?ttl=${ms}ms`, '1');
       type = (await stream.next())?.['type'];
@@ -120,7 +120,7 @@ describe('GET …/changes', () => {
 });
 
 describe('GET …/watch/{key}', () => {
-  it('sends the present state and each newer one, whatever line breaks a value has', async () => {
+  it('sends the current state and each newer one, also for values with line breaks', async () => {
     const stream = await open(1, 'default/watch/a%2Fb');
     expect(await stream.next()).toEqual({ type: 'delete', key: 'a/b' });
     await send('PUT', 'default/keys/a%2Fb', '{\r"n":\n\n1\r\n}');
@@ -151,7 +151,7 @@ describe('GET …/watch/{key}', () => {
     expect((await fetch(url(0, 'default/watch/a'), { method: 'HEAD' })).status).toBe(200);
   });
 
-  it('frees its memory when the client goes, and ends with an error when the node stops', async () => {
+  it('frees its memory when the client disconnects, and ends with an error when the node stops', async () => {
     const { admission } = cluster.node(2).member;
     const gone = await open(2, 'default/watch/a');
     expect(admission.watchBytes).toBeGreaterThan(0);

@@ -30,11 +30,11 @@ type Encoding = 'base64url' | undefined;
 /** Makes the next poll of a stream. */
 type Poll = (entrance: Entrance, sender: Sender, keyspace: TopologyKeyspace | undefined) => Promise<EventBatch>;
 
-/** An idle stream has a comment this often. */
+/** An idle stream sends a comment at this interval. */
 const waitMs = 5000;
 /** The memory of an idle stream without its watcher: socket, parser, request and response. */
 const streamBytes = 18 * 1024;
-/** A stream of changes remembers when its values expire, in this much memory. */
+/** The memory limit for the expiry times that one stream of changes tracks. */
 const maxDeadlineBytes = 2 * 1024 * 1024;
 
 export function addWatchRoutes(app: Hono<{ Bindings: HttpBindings }>, dependencies: WatchRoutesDependencies): void {
@@ -84,7 +84,7 @@ async function openStream(
   if (dependencies.admitStream?.(env.incoming.socket) === false) {
     throw new RequestError('BUSY', 'this node keeps its remaining connections for requests: watch at another node');
   }
-  // A poll after the end would create a watcher for nobody.
+  // A poll after the request has ended would create a watcher that is never released.
   const never = (): Promise<never> => new Promise(() => undefined);
   const next = (): Promise<EventBatch> => poll(entrance, sender, entrance.topology.keyspace(keyspace));
   return eventStream(() => (hasEnded ? never() : next()), share, dependencies.problemOf);
@@ -136,7 +136,7 @@ function changePolls(prefix: Uint8Array, encoding: Encoding, cursor: string | un
       id = next;
     }
     const type = follower.end(reply, Date.now());
-    // Only the last event may pass the others. It is sent without data too, so that the cursor of a quiet prefix does not grow old.
+    // Only the last event carries the advanced cursor. It is sent even without data, so that the cursor of a quiet prefix stays fresh.
     const data = type === undefined ? events.pop()?.data : JSON.stringify({ type });
     events.push({ id: follower.cursorText, data });
     return { events, stalled: reply.stalled, heldBytes: follower.heldBytes };
@@ -158,7 +158,7 @@ function orderOf({ version }: KeyState, { id }: TopologyKeyspace): string {
   return version === undefined ? '' : `.${id}.${formatVersion(version)}`;
 }
 
-/** True if the state is older than the one with this id. Only a recent version is certain not to be deleted and purged since. */
+/** True if the state is older than `knownId`. An absent key counts as older only if the known version is too recent to be purged. */
 function isBehind({ version }: KeyState, { id, conflict }: TopologyKeyspace, knownId = ''): boolean {
   const [, keyspaceId, text] = /\.(\d+)\.([0-9a-f]{16}-[0-9a-f]{32})$/.exec(knownId) ?? [];
   // A deletion of some siblings lowers the highest version.
@@ -167,7 +167,7 @@ function isBehind({ version }: KeyState, { id, conflict }: TopologyKeyspace, kno
   return version === undefined ? Date.now() - known.ms < mayMissPurgeAfterMs : compareVersions(version, known) < 0;
 }
 
-/** A `set` has the members of an item of a scan. */
+/** Encodes a state as an event. A `set` event has the same fields as a scan item. */
 function stateText({ key, values, version, context }: KeyState, encoding: Encoding): string {
   const siblings = values.map((each) => ({ length: each.value.length, ...each }));
   const newest = siblings.at(-1);
