@@ -43,7 +43,7 @@ function siblingsOf(response: RawResponse): SiblingsBody {
 }
 
 describe('a keyspace with siblings over HTTP', () => {
-  it('answers with the one value there is, as any keyspace does, and with a context', async () => {
+  it('returns a single value like any keyspace, and adds a context', async () => {
     const written = await put(0, 'one', 'milk');
     expect(written).toMatchObject({ status: 204, headers: { 'kv-outcome': 'applied', 'kv-siblings': '1' } });
     const read = await to(1, `${keys}/one`);
@@ -54,7 +54,7 @@ describe('a keyspace with siblings over HTTP', () => {
     expect(again.status).toBe(304);
   });
 
-  it('answers with all of several, until a write with their context replaces them', async () => {
+  it('returns all siblings with 300, until a write with their context replaces them', async () => {
     const first = await put(0, 'cart', 'milk');
     const second = await put(1, 'cart', 'bread');
     expect(second.headers['kv-siblings']).toBe('2');
@@ -79,7 +79,7 @@ describe('a keyspace with siblings over HTTP', () => {
     expect((await to(0, `${keys}/cart`)).body.toString()).toBe('milk, bread');
   });
 
-  it('deletes what the context covers and nothing else, and remembers in a context what was deleted', async () => {
+  it('deletes only the siblings that the context covers, and returns a context for a deleted key', async () => {
     await put(0, 'gone', 'old');
     const old = contextOf(await to(0, `${keys}/gone`));
     await put(1, 'gone', 'new');
@@ -95,7 +95,7 @@ describe('a keyspace with siblings over HTTP', () => {
     expect((await to(1, `${keys}/never-written`)).headers['kv-context']).toBeUndefined();
   });
 
-  it('refuses a write that would leave too many, with what to do about it, and counts that', async () => {
+  it('rejects a write beyond 32 siblings with advice, and counts the refusal', async () => {
     const countOf = async (node: number, name: string): Promise<number> => {
       const metrics = (await to(node, '/metrics')).body.toString();
       return Number(new RegExp(`^${name} (\\d+)$`, 'm').exec(metrics)?.[1]);
@@ -113,7 +113,7 @@ describe('a keyspace with siblings over HTTP', () => {
     expect((await put(1, 'many', 'one', contextOf(read))).status).toBe(204);
   });
 
-  it('refuses a context that is none, or of another key, and one where there are no siblings', async () => {
+  it('rejects a malformed context, the context of another key, and a context in a keyspace without siblings', async () => {
     await put(0, 'mine', 'x');
     await put(0, 'other', 'x');
     const other = contextOf(await to(0, `${keys}/other`));
@@ -130,7 +130,7 @@ describe('a keyspace with siblings over HTTP', () => {
     expect(problemOf(plain)).toMatchObject({ status: 400, code: 'NOT_SUPPORTED' });
   });
 
-  it('works in a batch, where an operation tells and takes what a request of its own would', async () => {
+  it('accepts and returns contexts in a batch, as single requests do', async () => {
     const batch = async (...operations: object[]): Promise<Record<string, unknown>[]> => {
       const body = JSON.stringify({ operations });
       const response = await to(1, '/v1/keyspaces/carts/batch', { method: 'POST', body });
@@ -158,7 +158,7 @@ describe('a keyspace with siblings over HTTP', () => {
     ]);
   });
 
-  it('lets each value live as long as its writer said, and says until when', async () => {
+  it('gives each sibling its own time to live, and reports its deadline', async () => {
     const written = await to(0, `${keys}/mortal?ttl=1h`, { method: 'PUT', body: 'milk' });
     expect(written).toMatchObject({ status: 204, headers: { 'kv-deadline': expect.any(String) as string } });
     await put(1, 'mortal', 'bread');
