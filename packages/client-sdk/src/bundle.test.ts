@@ -1,4 +1,4 @@
-/** What a bundler takes into a program that connects: the client, and nothing of a coordinator. */
+/** Checks that the bundle of a program that connects contains the client, and no coordinator code. */
 import { fileURLToPath } from 'node:url';
 import { build } from 'vite';
 import { describe, expect, it } from 'vitest';
@@ -7,7 +7,7 @@ const folder = fileURLToPath(new URL('..', import.meta.url));
 
 interface Bundle {
   readonly code: string;
-  /** Source files of which anything is left, relative to where the packages are. */
+  /** The source files that survive tree shaking, relative to the directory of the packages. */
   readonly files: readonly string[];
 }
 
@@ -39,7 +39,7 @@ async function bundle(entry: string): Promise<Bundle> {
 }
 
 describe('a bundle of the client', () => {
-  it('holds no coordinator, and no format of records that only nodes keep', { tags: 'thorough' }, async () => {
+  it('contains no coordinator code, and no record formats that only nodes use', { tags: 'thorough' }, async () => {
     const { code, files } = await bundle('node/index.ts');
     expect(files).toContain('client-sdk/src/core/routing/request-driver.ts');
     expect(files).toContain('wire/src/frames/frame.ts');
@@ -57,13 +57,13 @@ describe('a bundle of the client', () => {
     expect(code).not.toMatch(/class (WriteOperation|ReadOperation|RequestLedger|Tally)\b/);
   });
 
-  it('holds only packages that it may import', { tags: 'thorough' }, async () => {
+  it('contains only the packages that the client may import', { tags: 'thorough' }, async () => {
     const { files } = await bundle('node/index.ts');
     const packages = new Set(files.map((file) => file.split('/')[0]));
     expect([...packages].sort()).toEqual(['client-sdk', 'hash-ring', 'quorum', 'wire']);
   });
 
-  it('without Node imports nothing of Node', async () => {
+  it('uses no Node module or global if it is built from the core entry', async () => {
     const { code } = await bundle('core/index.ts');
     expect(code).not.toMatch(/from ['"]node:/);
     expect(code).not.toMatch(/\b(?:process|Buffer|require)\b\s*[.(]/);

@@ -30,7 +30,7 @@ export interface FormerKey {
   readonly note?: string;
 }
 
-/** For each prefix that was cleared, the newest version among the entries that stayed. */
+/** For each prefix that was cleared, the newest version among the entries that were not deleted. */
 type Spared = Map<string, string>;
 type Described = Pick<ScanEntry<unknown>, 'contentType' | 'version'>;
 
@@ -42,7 +42,7 @@ export class AdapterKeys {
   readonly #keyspace: Keyspace;
   readonly #adapter: AdapterName;
   readonly #prefix: string;
-  /** The last change of {@link Spared}. The next one waits for it. */
+  /** The last update of the {@link Spared} note. The next update waits for it. */
   #sparing: Promise<unknown> = Promise.resolve();
 
   constructor(keyspace: Keyspace, adapter: AdapterName, prefix: string) {
@@ -166,7 +166,7 @@ export class AdapterKeys {
         return undefined;
       return (await this.#keyspace.has(this.#noteOf(former))) ? undefined : entry;
     } catch (error) {
-      // Another program has a value there.
+      // An undecodable value belongs to another program.
       if (isUndecodable(error)) return undefined;
       throw error;
     }

@@ -8,7 +8,7 @@ import { lookupWith } from './dns-cache.ts';
 
 const server = createServer((_request, response) => response.end());
 let port: number;
-/** The attempts in their order. Each one waits until the test ends it, so no packet goes to its address. */
+/** The connection attempts in order. Each waits until the test ends it, so no packet goes to its address. */
 let attempts: { host: string; socket: Socket; succeed(): void }[];
 
 beforeEach(async () => {

@@ -69,7 +69,7 @@ export function dial(options: DialOptions, done: (result: Socket | Error) => voi
   return cancel;
 }
 
-/** Many addresses of a family without a route must not delay those of the other one. */
+/** Interleaves IPv4 and IPv6, so that many addresses of an unrouted family do not delay the other family. */
 function alternatingFamilies(addresses: readonly LookupAddress[]): LookupAddress[] {
   const preferred = addresses.filter(({ family }) => family === addresses[0]?.family);
   const others = addresses.filter((address) => !preferred.includes(address));

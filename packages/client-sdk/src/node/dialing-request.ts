@@ -7,7 +7,7 @@ import { dial, type DialOptions } from './dial.ts';
 import { cachedLookup } from './dns-cache.ts';
 
 interface ConnectionOptions extends http.ClientRequestArgs {
-  /** Aborts when the request is destroyed. An agent does not learn of that otherwise. */
+  /** Aborts when the request is destroyed. An agent has no other way to learn of the destruction. */
   readonly destroyed?: AbortSignal;
 }
 

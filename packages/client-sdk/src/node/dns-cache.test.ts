@@ -51,12 +51,12 @@ async function cacheOld(...addresses: string[]): Promise<void> {
   await pass(86_400_000);
 }
 
-it('makes no lookup for an IP address', async () => {
+it('DnsCache makes no lookup for an IP address', async () => {
   expect(await cache.resolve('::1')).toEqual([{ address: '::1', family: 6 }]);
   expect(questions).toEqual([]);
 });
 
-it('shares one slow lookup between all who ask meanwhile, and reuses its answer for a second', async () => {
+it('DnsCache shares one slow lookup among concurrent callers, and reuses its answer for a second', async () => {
   const first = ask();
   await pass(15_000);
   const second = ask();
@@ -68,7 +68,7 @@ it('shares one slow lookup between all who ask meanwhile, and reuses its answer 
   expect(questions).toHaveLength(1);
 });
 
-it('returns the new address at once if DNS is quick', async () => {
+it('DnsCache returns the new address at once if DNS is quick', async () => {
   await cacheOld('10.0.0.1');
   const moved = vi.fn();
   const asked = ask('kv-1', moved);
@@ -82,26 +82,29 @@ it('returns the new address at once if DNS is quick', async () => {
 it.each([
   [['10.0.0.9'], 1],
   [['10.0.0.9', '10.0.0.1'], 0],
-])('returns the cached address while DNS is slow, and after the answer %j reports %i moves', async (found, moves) => {
-  await cacheOld('10.0.0.1');
-  const moved = vi.fn();
-  const early = ask('kv-1', moved);
-  await pass(250);
-  const later = ask();
-  await pass(0);
-  expect([early.outcome, later.outcome]).toEqual(['10.0.0.1', '10.0.0.1']);
-  questions[0]?.answer(...found);
-  await pass(5000);
-  expect(moved).toHaveBeenCalledTimes(moves);
-  const last = ask();
-  await pass(250);
-  expect(last.outcome).toBe(found.join());
-});
+])(
+  'DnsCache returns the cached address while DNS is slow, and after the answer %j reports %i moves',
+  async (found, moves) => {
+    await cacheOld('10.0.0.1');
+    const moved = vi.fn();
+    const early = ask('kv-1', moved);
+    await pass(250);
+    const later = ask();
+    await pass(0);
+    expect([early.outcome, later.outcome]).toEqual(['10.0.0.1', '10.0.0.1']);
+    questions[0]?.answer(...found);
+    await pass(5000);
+    expect(moved).toHaveBeenCalledTimes(moves);
+    const last = ask();
+    await pass(250);
+    expect(last.outcome).toBe(found.join());
+  },
+);
 
 it.each([
   ['EAI_AGAIN', '10.0.0.1'],
   ['ENOTFOUND', 'ENOTFOUND'],
-])('after the error %s it returns %s', async (code, outcome) => {
+])('after the lookup error %s, resolve gives %s', async (code, outcome) => {
   await cacheOld('10.0.0.1');
   const asked = ask();
   questions[0]?.fail(code);
@@ -127,7 +130,7 @@ describe('after a refresh', () => {
     ['10.0.0.1', 'fails', () => questions[0]?.fail('EAI_AGAIN')],
     ['ENOTFOUND', 'knows no such name', () => questions[0]?.fail('ENOTFOUND')],
     ['10.0.0.1', 'takes all the time', () => pass(1)],
-  ])('it returns %s as soon as slow DNS %s', async (outcome, _, end) => {
+  ])('resolve gives %s as soon as slow DNS %s', async (outcome, _, end) => {
     await cacheOld('10.0.0.1');
     const asked = askAfterRefresh();
     await pass(1999);
@@ -140,23 +143,26 @@ describe('after a refresh', () => {
   it.each([
     [0, '10.0.0.9'],
     [1000, '10.0.0.1'],
-  ])('that may reuse an answer for %i ms, a name that has just moved gives %s', async (reuseMs, outcome) => {
-    ask();
-    questions.pop()?.answer('10.0.0.1');
-    await pass(1);
-    const asked = askAfterRefresh(reuseMs);
-    questions.pop()?.answer('10.0.0.9');
-    await pass(0);
-    expect(asked.outcome).toBe(outcome);
-  });
+  ])(
+    'that may reuse an answer for %i ms, resolve gives %s for a name that has just moved',
+    async (reuseMs, outcome) => {
+      ask();
+      questions.pop()?.answer('10.0.0.1');
+      await pass(1);
+      const asked = askAfterRefresh(reuseMs);
+      questions.pop()?.answer('10.0.0.9');
+      await pass(0);
+      expect(asked.outcome).toBe(outcome);
+    },
+  );
 });
 
-it('has nothing to refresh before its first answer', () => {
+it('refresh returns undefined before the first answer, and for an IP address', () => {
   ask();
   expect([cache.refresh('kv-1', 1), cache.refresh('::1', 1)]).toEqual([undefined, undefined]);
 });
 
-it('asks again a second after a failure', async () => {
+it('DnsCache looks a name up again one second after a failure', async () => {
   const failed = ask();
   questions[0]?.fail('EAI_AGAIN');
   await pass(1000);
@@ -166,7 +172,7 @@ it('asks again a second after a failure', async () => {
   expect([failed.outcome, again.outcome]).toEqual(['EAI_AGAIN', '10.0.0.1']);
 });
 
-it('runs four lookups at a time, in order, and a queued one does not hold up a cached address', async () => {
+it('DnsCache runs four lookups at a time, in order, and a queued lookup does not delay a cached address', async () => {
   await cacheOld('10.0.0.1');
   const hosts = Array.from({ length: 30 }, (_, index) => `other-${index}`);
   for (const host of hosts) ask(host);

@@ -45,7 +45,7 @@ export class DnsCache {
   readonly #ports: DnsPorts;
   /** The least recently used name comes first. */
   readonly #entries = new Map<string, Entry>();
-  /** Lookups that wait for a running one to end. */
+  /** Lookups that wait for a running lookup to end. */
   readonly #queue: (() => void)[] = [];
   #running = 0;
 

@@ -15,7 +15,7 @@ function file(name: string, text: string | Uint8Array): string {
 
 const pem = (text: string): string => `-----BEGIN CERTIFICATE-----\n${text}`;
 
-it('reads the files again whenever a connection is made', () => {
+it('fromEnv reads the PEM files again for each connection', () => {
   const KV_CA = file('ca.pem', pem('old'));
   const target = parseTarget(fromEnv({ KV_URL: 'kvs://a,b:1?timeout=500ms', KV_CA, KV_CLIENT_KEY: '' }));
   expect(target).toMatchObject({ nodes: ['a:7400', 'b:1'], timeoutMs: 500 });
@@ -24,14 +24,14 @@ it('reads the files again whenever a connection is made', () => {
   expect(target.tls?.()).toEqual({ ca: pem('new') });
 });
 
-it('reads files in UTF-16, as PowerShell writes them', () => {
+it('fromEnv reads files in UTF-16, as PowerShell writes them', () => {
   const KV_CA = file('sixteen.pem', Buffer.from(`\ufeff${pem('a')}`, 'utf16le'));
   const KV_TOKEN_FILE = file('token-16', Buffer.from('\ufeffkv_abcdefgh_1\r\n', 'utf16le'));
   const target = parseTarget(fromEnv({ KV_URL: 'kvs://a', KV_CA, KV_TOKEN_FILE }));
   expect([target.tls?.(), target.token?.()]).toEqual([{ ca: pem('a') }, 'kv_abcdefgh_1']);
 });
 
-it('reads a token, or again and again the file that has it', () => {
+it('fromEnv reads KV_TOKEN, or reads KV_TOKEN_FILE again for each connection', () => {
   const [before, after] = ['kv_abcdefgh_1', 'kv_abcdefgh_2'];
   expect(fromEnv({ KV_URL: 'kvs://a', KV_TOKEN: before }).token?.()).toBe(before);
   expect(fromEnv({ KV_URL: 'kvs://a', KV_TOKEN: `${before}\r\n` }).token?.()).toBe(before);
@@ -43,7 +43,7 @@ it('reads a token, or again and again the file that has it', () => {
 });
 
 it.each([{ KV_TOKEN_FILE: 'kv_abcdefgh_MadeUpMadeUp' }, { KV_CLIENT_KEY: pem('MadeUp') }])(
-  'does not repeat a secret that stands where the name of its file belongs',
+  'fromEnv does not quote a secret that was given in place of a file name',
   (environment) => {
     expect(() => fromEnv({ KV_URL: 'kvs://a', ...environment })).toThrow(
       /^\w+ must name a file, but it holds the content of one$/,
@@ -51,7 +51,7 @@ it.each([{ KV_TOKEN_FILE: 'kv_abcdefgh_MadeUpMadeUp' }, { KV_CLIENT_KEY: pem('Ma
   },
 );
 
-it('leaves the files alone where nothing is encrypted', () => {
+it('fromEnv reads no PEM files for an unencrypted URL', () => {
   expect(fromEnv({ KV_URL: 'kv://a', KV_CA: '/nowhere' })).toEqual({ nodes: ['a:7400'] });
 });
 
@@ -61,6 +61,6 @@ it.each([
   [{ KV_URL: 'kvs://a', KV_TOKEN_FILE: '/nowhere' }, 'KV_TOKEN_FILE names the file /nowhere, which is not there'],
   [{ KV_URL: 'kvs://a', KV_CA: '/nowhere/ca.pem' }, 'KV_CA names the file /nowhere/ca.pem, which is not there'],
   [{ KV_URL: 'kvs://a', KV_CLIENT_KEY: file('empty.pem', '') }, 'KV_CLIENT_KEY names the file'],
-])('says what is wrong with %j', (environment, message) => {
+])('fromEnv explains the error in %j', (environment, message) => {
   expect(() => fromEnv(environment)).toThrow(message);
 });

@@ -50,7 +50,7 @@ export function describeFailure(error: Failure): string {
   }
 }
 
-/** Describes a server that closed the connection without an answer. One that speaks TLS does so after a request in plain text. */
+/** Describes a server that closed the connection without an answer. A TLS server does so after a request in plain text. */
 export function describeHangUp(isEncrypted: boolean): string {
   return isEncrypted ? 'connection reset' : 'it hung up: if it speaks TLS, write kvs://';
 }

@@ -31,7 +31,7 @@ afterEach(async () => {
   await new Promise((closed) => server.close(closed));
 });
 
-it('lets frames leave at the end of a turn of the event loop, or at once', () => {
+it('a link writes its frames at the end of the event loop turn, or immediately with atOnce', () => {
   const write = vi.spyOn(Socket.prototype, 'write');
   link.send(Uint8Array.of(1));
   expect(write).not.toHaveBeenCalled();
@@ -40,7 +40,7 @@ it('lets frames leave at the end of a turn of the event loop, or at once', () =>
   expect(write.mock.calls[0]?.[0]).toEqual(Uint8Array.of(1, 2));
 });
 
-it('destroys its socket, and reports nothing, if it is closed while it dials', async () => {
+it('a link destroys its socket, and calls no handler, if it is closed while it dials', async () => {
   const destroy = vi.spyOn(Socket.prototype, 'destroy');
   const handlers = { opened: vi.fn(), received: vi.fn(), closed: vi.fn() };
   nodeTransport.open(`127.0.0.1:${(server.address() as AddressInfo).port}`, handlers).close();
@@ -48,7 +48,7 @@ it('destroys its socket, and reports nothing, if it is closed while it dials', a
   for (const handler of Object.values(handlers)) expect(handler).not.toHaveBeenCalled();
 });
 
-it('does not wait for a node that hangs when it is closed: the process could not end', async () => {
+it('a closed link destroys its socket if the node keeps it open, so that the process can exit', async () => {
   const destroy = vi.spyOn(Socket.prototype, 'destroy');
   link.close();
   expect(destroy).not.toHaveBeenCalled();
@@ -69,7 +69,7 @@ it.each([
   ['in another protocol', ['-ERR\r\n'], 'it does not answer as a node does: is this its port?'],
   ['without end', [`HTTP/1.1 101 ${'a'.repeat(20_000)}`], 'it does not answer as a node does: is this its port?'],
   ['nothing', [], 'it hung up: if it speaks TLS, write kvs://'],
-])('understands a server that answers %s', async (_, pieces, expected) => {
+])('a link handles a server that answers %s', async (_, pieces, expected) => {
   const answer = async (socket: Socket) => {
     for (const piece of pieces) await new Promise((left) => socket.write(piece, () => setImmediate(left)));
     socket.end();

@@ -49,7 +49,7 @@ class NodeLink implements Link {
     this.#orFail(() => this.#dial(address, tls?.()));
   }
 
-  /** The work throws if the certificates cannot be read, or do not match the key. */
+  /** Fails the link if `work` throws, which happens if the certificates cannot be read or do not match the key. */
   #orFail(work: () => void): void {
     try {
       work();

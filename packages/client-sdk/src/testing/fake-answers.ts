@@ -10,7 +10,7 @@ export const refuse =
   (code: string): Behaviour =>
   () => ({ type: 'error', code, message: `because of ${code}` });
 
-/** Under the version that the write carries, if it carries one. */
+/** Answers a write with this outcome, and with the version of the write if it has a version. */
 export function writeReply(
   cluster: FakeCluster,
   outcome: WriteReply['outcome'],
@@ -36,13 +36,13 @@ export function found(
   return () => ({ type: 'get-reply', found: 'found', meta, value, receipt: cluster.receipt(2, 2) });
 }
 
-/** The changes of a request, each as the message that it would be alone. Any other request is returned as it is. */
+/** Splits an `ordered-changes` request into single `change` messages. Any other request is returned unchanged. */
 export function singleRequestsIn(message: Message): Message[] {
   if (message.type !== 'ordered-changes') return [message];
   return message.changes.map((change): Change => ({ type: 'change', key: message.key, wantCurrent: false, ...change }));
 }
 
-/** Lets a behaviour that decides single changes answer requests with several, as a node does. */
+/** Adapts a behaviour for single changes, so that it also answers `ordered-changes` requests as a node does. */
 export function changeByChange(cluster: FakeCluster, behaviour: Behaviour): Behaviour {
   return (message, node) => {
     if (message.type !== 'ordered-changes') return behaviour(message, node);
@@ -51,7 +51,7 @@ export function changeByChange(cluster: FakeCluster, behaviour: Behaviour): Beha
   };
 }
 
-/** Covers every put that arrived at any node, in the order of the nodes. */
+/** Returns the version of every put that arrived at any node, in the order of the nodes. */
 export function putVersions(cluster: FakeCluster): (Version | undefined)[] {
   return cluster.nodes.flatMap((node) => node.got('put').map(({ version }) => version));
 }

@@ -35,22 +35,22 @@ export class FakeNode {
   clusterId = clusterId;
   isUp = true;
   isCaughtUp = true;
-  /** Has left the cluster. */
+  /** True if the node has left the cluster. */
   isFormer = false;
   dataCentre: string | undefined;
   weight = 1;
-  /** Accepts links and says no hello, until it is told to by {@link FakeCluster.greet}. */
+  /** If true, the node accepts links but sends no hello and no answers, until {@link FakeCluster.greet} is called. */
   isDumb = false;
-  /** Refuses every request for a keyspace that does not exist, also one for the topology. */
+  /** If true, the node refuses topology requests that name a keyspace, as a node that checks rights does for an unknown keyspace. */
   checksRights = false;
   /** The founding id in its hello. */
   founding: Uint8Array = new Uint8Array(0);
-  /** Has not heard of any token yet. */
+  /** If true, the node knows no token yet. */
   isBehind = false;
-  /** The topology that it still has. Default: that of the cluster. */
+  /** An outdated topology that this node reports. Default: the topology of the cluster. */
   staleTopology: Topology | undefined;
   behaviour: Behaviour;
-  /** How long it works on each request. */
+  /** How long the node works on each request. */
   worksForMs = 0;
   readonly received: Frame[] = [];
   /** The fields of its hello that name its release. */
@@ -86,24 +86,24 @@ const defaultKeyspace = {
 } as const;
 
 export class FakeCluster {
-  /** Keyspaces beside `default`. */
+  /** Keyspaces in addition to `default`. */
   readonly further: TopologyKeyspace[] = [];
   readonly time = new VirtualTime();
   readonly nodes: readonly FakeNode[];
   readonly dials: string[] = [];
   /** The codes of the warnings that clients gave. */
   readonly warnings: string[] = [];
-  /** Where a dial to an address leads. `dropped`: nowhere, and nobody says so. Undefined: it is refused. */
+  /** Maps an address to the node that a dial reaches. With `dropped` the dial hangs silently, and with undefined it is refused. */
   route: (address: string) => FakeNode | 'dropped' | undefined = (address) =>
     this.nodes.find((node) => node.address === address);
   epoch = 1;
-  /** Those that nodes take. Undefined: they ask nobody who he is. */
+  /** The tokens that the nodes accept. If undefined, they require no authentication. */
   tokens: ReadonlySet<string> | undefined;
   /** Overrides for the settings of the keyspace. */
   keyspace: Partial<Pick<TopologyKeyspace, 'ttlMs' | 'readLevel'>> = {};
-  /** The stamp of every frame that a node sends, beside the time since the test began. */
+  /** Returns the stamp of each frame that a node sends. Default: the virtual wall clock. */
   stampOf: () => Stamp = () => ({ ms: Math.trunc(this.time.clock.wallMs()), counter: 0 });
-  /** How far those stamps are ahead of the clock that nodes tell. */
+  /** How far those stamps are ahead of the clock that the nodes report. */
   aheadMs = 0;
   readonly #links = new Map<FakeNode, Set<FakeLink>>();
 
@@ -125,12 +125,12 @@ export class FakeCluster {
     return node;
   }
 
-  /** Every node does this with requests from now on. */
+  /** Sets the behaviour of every node. */
   everywhere(behaviour: Behaviour): void {
     for (const node of this.nodes) node.behaviour = behaviour;
   }
 
-  /** A client of it. */
+  /** Connects a new client to this cluster. */
   connect(): Promise<KvClient> {
     return this.settle(connectWith(this.ports, 'kv://127.0.0.1:7400'));
   }
@@ -151,18 +151,18 @@ export class FakeCluster {
     throw new Error('the call did not fail');
   }
 
-  /** Kills a node: its links break, and it accepts none. */
+  /** Kills a node: its links break, and it accepts no new links. */
   stop(node: FakeNode): void {
     node.isUp = false;
     for (const link of this.#links.get(node) ?? []) link.break('connection reset');
   }
 
-  /** A NAT forgets all links: what is sent on them vanishes, and new ones work. */
+  /** Simulates a NAT that forgets all links: frames on them vanish, and new links work. */
   forgetLinks(): void {
     for (const links of this.#links.values()) for (const link of links) link.close();
   }
 
-  /** Has a dumb node speak: it says hello on the links that it has accepted. */
+  /** Clears `isDumb`, and makes the node say hello on the links that it has accepted. */
   greet(node: FakeNode): void {
     node.isDumb = false;
     for (const link of this.#links.get(node) ?? []) link.greet();
@@ -315,7 +315,7 @@ const nothing: Receipt = {
   repairs: noRepairs,
 };
 
-/** Says yes to every write and finds nothing. */
+/** The default behaviour: it applies every put and delete, and finds no value for a get. */
 function serve(message: Message): Message | 'silence' {
   switch (message.type) {
     case 'put':

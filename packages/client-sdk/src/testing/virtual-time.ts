@@ -44,12 +44,12 @@ export class VirtualTime implements Timers {
     }
   }
 
-  /** This process is busy for so long: what was due meanwhile comes late. */
+  /** Simulates a blocked process: time advances without running timers, so they fire late. */
   stall(ms: number): void {
     this.#now += ms;
   }
 
-  /** Lets so much time pass. */
+  /** Advances the time by `ms`, and runs the timers that become due. */
   async pass(ms: number): Promise<void> {
     await this.until(new Promise<void>((resolve) => this.set(ms, resolve)));
   }

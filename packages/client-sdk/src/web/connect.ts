@@ -20,7 +20,7 @@ const webPorts: ClientPorts = {
     set(delayMs, run) {
       const dueAt = performance.now() + delayMs;
       let timer = setTimeout(() => {
-        // The answers that arrived while the thread was blocked come first.
+        // Defers the callback, so that answers that arrived while the thread was blocked are handled first.
         if (performance.now() > dueAt + blockedMs) timer = setTimeout(run, 1);
         else run();
       }, Math.ceil(delayMs));
@@ -67,7 +67,7 @@ function clusterAt(target: ConnectTarget): Cluster {
   return new Cluster(webPorts, parseWebTarget(target), { place: atSeeds });
 }
 
-/** A new client begins with this. workerd refuses it at the top of a module. */
+/** A new client calls this first. workerd refuses it at the top level of a module, which reveals a client that requests would share. */
 function randomBytes(count: number): Uint8Array {
   try {
     return crypto.getRandomValues(new Uint8Array(count));

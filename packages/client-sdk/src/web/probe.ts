@@ -1,7 +1,7 @@
 /**
- * A plain request, after a WebSocket did not open. It has two purposes. A browser does not say why a WebSocket failed, and this tells
- * at least whether a server answers. And Chromium cancels WebSockets to a server that asks for a client certificate, as nodes do, until
- * a plain request has settled which one to show.
+ * Makes a plain HTTP request after a WebSocket did not open, for two reasons. A browser does not say why a WebSocket failed, and this
+ * request shows at least whether a server answers. Also, Chromium cancels WebSockets to a server that asks for a client certificate, as
+ * nodes do, until a plain request has settled which certificate to show.
  */
 
 export interface Probed {

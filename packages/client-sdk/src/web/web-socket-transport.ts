@@ -8,10 +8,10 @@ import type { Link, LinkHandlers, Transport } from '../core/index.ts';
 import { messageOf } from '../core/values/errors.ts';
 import { probe, type Probed } from './probe.ts';
 
-/** Its addresses are URLs. */
+/** The addresses of this transport are URLs. */
 export const webSocketTransport: Transport = { open: (url, handlers) => new WebSocketLink(url, handlers) };
 
-/** Browsers delay the timers of hidden pages, but not this. */
+/** Uses a microtask, because browsers delay the timers of hidden pages. */
 const soon = (run: () => void): void => void Promise.resolve().then(run);
 
 class WebSocketLink implements Link {

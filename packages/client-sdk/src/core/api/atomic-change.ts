@@ -30,7 +30,7 @@ type Operation = Pick<NamedPart, 'key' | 'given'> & { readonly terms: Terms };
 export class AtomicChange<Input = unknown> {
   readonly #calls: PreparedCalls;
   readonly #values: SumChecks;
-  /** Each returns its operation, or throws what is wrong with the arguments. */
+  /** Each function returns its operation, or throws the error for its invalid arguments. */
   readonly #operations: (() => Operation)[] = [];
 
   /** Use {@link Keyspace.atomic}. */
@@ -64,7 +64,7 @@ export class AtomicChange<Input = unknown> {
       const encoded = this.#values.encode(value, options.contentType);
       if (!(encoded instanceof Promise)) return { to: put(encoded) };
       const to = encoded.then(put);
-      // Nothing awaits it before the commit, and an unhandled rejection would end the process.
+      // The promise is not awaited before the commit, and an unhandled rejection would end the process.
       to.catch(() => undefined);
       return { to };
     });

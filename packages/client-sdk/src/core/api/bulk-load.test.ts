@@ -44,7 +44,7 @@ it.each([
   expect([puts().length, mostAhead]).toEqual([300, concurrency]);
 });
 
-it('bulkLoad stores each pair as it was when the generator gave it, with the options', async () => {
+it('bulkLoad copies each pair when the generator yields it, and applies the options', async () => {
   const bytes = new Uint8Array(1);
   function* reusing(): Iterable<[Uint8Array, Uint8Array]> {
     for (const byte of [1, 2]) yield [bytes.fill(byte), bytes];
@@ -63,7 +63,7 @@ it('bulkLoad ends an endless load after a failed write, and names its key', asyn
   expect(puts()).toHaveLength(read);
 });
 
-it('bulkLoad is rejected if no pair was stored', async () => {
+it('bulkLoad fails with the outcome rejected if no pair was stored', async () => {
   expect(await cluster.failure(bulkLoad(values, [['', 1]]))).toMatchObject({ outcome: 'rejected' });
 });
 
@@ -77,21 +77,21 @@ it('bulkLoad throws the error of its source once the writes in flight have ended
   expect(puts()).toHaveLength(10);
 });
 
-/** Gives these keys, and then stays open without an item. */
+/** Returns a stream that yields a pair for each key, and then stays open and idle. */
 function quietStream(...keys: string[]): Readable {
   const stream = new Readable({ objectMode: true, read: () => undefined });
   for (const key of keys) stream.push([key, 1]);
   return stream;
 }
 
-it('bulkLoad reports a failed write while its stream is quiet, and destroys the stream', async () => {
+it('bulkLoad reports a failed write while its stream is idle, and destroys the stream', async () => {
   const stream = quietStream('good', 'bad');
   const error = await cluster.failure(bulkLoad(values, stream));
   expect(error).toMatchObject({ code: 'SOME_FAILED', key: 'bad' });
   expect([stream.destroyed, await error.late]).toEqual([true, undefined]);
 });
 
-it('bulkLoad ends at an abort while its generator is quiet, writes the pair that it waited for, and closes it', async () => {
+it('bulkLoad stops at an abort while its generator is idle, writes the late pair, and closes the generator', async () => {
   const controller = new AbortController();
   let resume = (): void => undefined;
   let isClosed = false;
@@ -129,7 +129,7 @@ it.each([
   expect(await cluster.settle(rest)).toBe(1);
 });
 
-it('the lock of a web stream is free once the late pair is reported', async () => {
+it('bulkLoad releases the lock of a web stream before it reports the late pair', async () => {
   const { readable, writable } = new TransformStream<[string, number], [string, number]>();
   const writer = writable.getWriter();
   void writer.write(['bad', 1]);
@@ -158,14 +158,14 @@ describe.each([
   };
   const writeError = { code: 'SOME_FAILED', key: 'bad' };
 
-  it('the error of the source has the failure of the write', async () => {
+  it('the error of the source carries the failed write as writeError', async () => {
     const broken = new Error('the file ends too early');
     expect(await thrownAfter(broken)).toBe(broken);
     expect(broken).toMatchObject({ writeError });
   });
 
   it.each(['text', Object.freeze(new Error('frozen'))])(
-    '%s becomes the cause of an error that has it',
+    'a thrown %s becomes the cause of a new error that carries writeError',
     async (cause) => {
       expect(await thrownAfter(cause)).toMatchObject({ cause, writeError });
     },

@@ -10,7 +10,7 @@ import type { SetOptions } from '../values/options.ts';
 import type { Keyspace } from './keyspace.ts';
 
 interface Failure {
-  /** The place of the pair among all, from 0. */
+  /** The position of the pair in the source, from 0. */
   readonly index: number;
   readonly key: Key;
   readonly error: KvError;
@@ -61,7 +61,7 @@ export async function bulkLoad<Value, Input>(
     try {
       const [given, value] = checkedPair(read.value);
       const key = ownKey(given);
-      // The source has given the pair away, so the aborted signal must not refuse it.
+      // The pair is already consumed from the source, so write it although the signal has aborted.
       return { key, ...(await write(key, value, { ...options, signal: undefined })) };
     } catch (error) {
       return { key: undefined, ok: false, error: asKvError(error) };
@@ -96,7 +96,7 @@ export async function bulkLoad<Value, Input>(
   return count;
 }
 
-/** @param aborted the cause if no write has failed */
+/** @param aborted the error to use as the cause if no write has failed */
 function failureOf(failures: Failure[], count: number, aborted?: KvError): KvError | undefined {
   const errors = failures.sort((a, b) => a.index - b.index).map(({ error }) => error);
   const [first] = failures;

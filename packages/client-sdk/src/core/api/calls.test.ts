@@ -14,7 +14,7 @@ beforeEach(async () => {
 });
 
 describe('an observer', () => {
-  it('hears of every call that ends, with its duration and its error', async () => {
+  it('is notified of every finished call, with its duration and its error', async () => {
     const reports: CallReport[] = [];
     const stop = kv.observe({ call: (report) => reports.push(report) });
     const values = kv.keyspace();
@@ -31,7 +31,7 @@ describe('an observer', () => {
     ]);
   });
 
-  it('hears when a node is lost, and when it is found again', async () => {
+  it('is notified when a node is lost, and when the node is found again', async () => {
     const reports: unknown[] = [];
     const note = (event: string) => (report: NodeReport) => void reports.push({ event, ...report });
     kv.observe({ nodeLost: note('lost'), nodeFound: note('found') });
@@ -55,7 +55,7 @@ describe('close', () => {
     for (const node of cluster.nodes) node.worksForMs = 1000;
   };
 
-  it('fails what is under way', async () => {
+  it('fails the calls in flight', async () => {
     slowly();
     const call = kv.keyspace().set('a', 1);
     await cluster.time.pass(100);
@@ -63,7 +63,7 @@ describe('close', () => {
     expect((await cluster.failure(call)).outcome).toBe('unknown');
   });
 
-  it('lets calls finish if it has a timeout, a whole batch too, and lets none begin', async () => {
+  it('with a timeout lets running calls and a whole batch finish, and refuses new calls', async () => {
     slowly();
     const values = kv.keyspace();
     const batch = values.setMany(Array.from({ length: 200 }, (_, n) => [`${n}`, n] as const));
@@ -73,7 +73,7 @@ describe('close', () => {
     await cluster.settle(closed);
   });
 
-  it('ends with the last call each time it was asked for, as by two signals', async () => {
+  it('resolves when the last call ends, even if close() was called twice', async () => {
     slowly();
     const call = kv.keyspace().set('a', 1);
     const startedAt = cluster.time.now;
@@ -82,7 +82,7 @@ describe('close', () => {
     expect(cluster.time.now - startedAt).toBeLessThan(5000);
   });
 
-  it('waits no longer than that, and not at all where nothing is under way', async () => {
+  it('waits no longer than its timeout, and returns at once if no call is in flight', async () => {
     cluster.everywhere(() => 'silence');
     const call = kv.keyspace().set('a', 1, { timeoutMs: 9000 });
     const startedAt = cluster.time.now;
@@ -94,7 +94,7 @@ describe('close', () => {
 });
 
 describe('has', () => {
-  it('asks for no value', async () => {
+  it('requests only the version, not the value', async () => {
     const values = kv.keyspace();
     cluster.everywhere(found(cluster, 'application/json', new TextEncoder().encode('no JSON')));
     expect(await cluster.settle(values.has('a'))).toBe(true);

@@ -27,7 +27,7 @@ export interface ClusterView {
   readonly dateOffsetMs: ClientPorts['dateOffsetMs'];
   /** @param isForLock true for a call that takes, renews or releases a lock */
   beginCall(keyspace: string, options: CallOptions, traceparent: string | undefined, isForLock?: boolean): KeyspaceCall;
-  /** If the send queue is too long for a new call, this resolves when the call must fail. */
+  /** If the send queue is too long for a new call, returns a promise that resolves when the call must fail. */
   refusalFor(kind: 'read' | 'write', options: CallOptions, keyspace: string, key?: Key): Promise<void> | undefined;
   /** Queues a write behind the earlier writes to its keys. Without a ticket, it is sent at once. */
   ticketFor(keyspace: string, keys: readonly Uint8Array[]): Ticket | undefined;
@@ -35,7 +35,7 @@ export interface ClusterView {
   observed(version: Version): void;
 }
 
-/** The same cluster, for the keyspace through which locks make their calls. */
+/** Returns a view of the cluster for the calls of locks, which are never refused early and skip the key queues. */
 export function viewForLocks(cluster: ClusterView): ClusterView {
   const { calls, watching, locking, dateOffsetMs } = cluster;
   return {
@@ -69,7 +69,7 @@ export interface KeyWrite extends Asked {
 /** An option for `@kv/collections`, which orders its calls itself: the write does not wait for earlier ones. */
 const unordered = Symbol.for('kv.unordered');
 
-/** The calls that have other options than `optionNames.call`. */
+/** The option names of the operations that do not use `optionNames.call`. */
 const optionsOf: Partial<Record<Operation, readonly string[]>> = {
   set: optionNames.set,
   touch: optionNames.set,
@@ -91,7 +91,7 @@ export class PreparedCalls {
     this.#keyspace = keyspace;
   }
 
-  /** @throws KvError INVALID_OPTION, CLOSED, and as `take` */
+  /** @throws KvError INVALID_OPTION, CLOSED, and the errors of `take` */
   read<Result>(operation: Operation, { key, options }: Asked, take: () => Run<Result>): () => Promise<Result> {
     return this.#prepare(operation, options, key, () => ({ run: take() }));
   }
@@ -242,11 +242,13 @@ class PreparedCall<Result> implements TrackedCall {
   }
 }
 
-/** Operations whose errors say `rejected` if nothing more is known. */
+/** The operations whose errors have the outcome `rejected` by default. */
 const writes: ReadonlySet<Operation> = new Set(['set', 'delete', 'touch', 'increment', 'atomic']);
 const kindOf = (operation: Operation): 'read' | 'write' => (writes.has(operation) ? 'write' : 'read');
 
-/** The error that the caller gets. An update makes it itself, because an error of the caller's function must stay the same object. */
+/**
+ * Converts an error for the caller. `update` converts its own errors, because an error of the caller's function must stay the same object.
+ */
 function errorForCaller(operation: Operation, error: unknown): unknown {
   return operation === 'update' && error !== shedError
     ? error

@@ -14,7 +14,7 @@ beforeEach(async () => {
 });
 
 describe('a read', () => {
-  it('is undefined where there is nothing, and an entry says what a tombstone remembers', async () => {
+  it('of an absent key returns undefined, and getEntry returns the version of a tombstone', async () => {
     expect(await cluster.settle(values.get('a'))).toBeUndefined();
     const meta = encodeRecordMeta({ kind: 'tombstone', version: aVersion });
     cluster.everywhere(() => ({ type: 'get-reply', found: 'absent', meta, receipt: cluster.receipt(2, 2) }));
@@ -25,7 +25,7 @@ describe('a read', () => {
     });
   });
 
-  it('gives the value with its version, its content type and the receipt', async () => {
+  it('with getEntry returns the value, its version, its content type and the receipt', async () => {
     cluster.everywhere(found(cluster, 'application/json', new TextEncoder().encode('{"a":[1]}')));
     expect(await cluster.settle(values.getEntry('a'))).toMatchObject({
       found: true,
@@ -36,7 +36,7 @@ describe('a read', () => {
     });
   });
 
-  it('goes to another node when one breaks, refuses or cannot', async () => {
+  it('is retried at another node after a broken link or an unavailable reply', async () => {
     cluster.node(0).behaviour = () => 'break';
     cluster.node(1).behaviour = () => ({ type: 'read-failed', outcome: 'unavailable', receipt: cluster.receipt(2, 1) });
     cluster.node(2).behaviour = found(cluster, 'text/plain', new TextEncoder().encode('x'));
@@ -47,14 +47,14 @@ describe('a read', () => {
     ['unavailable', 'TOO_FEW_REPLICAS'],
     ['repair-incomplete', 'REPAIR_INCOMPLETE'],
     ['timed-out', 'TIMEOUT'],
-  ] as const)('that ends everywhere in %s fails with %s', async (outcome, code) => {
+  ] as const)('that every node answers with %s fails with %s', async (outcome, code) => {
     cluster.everywhere(() => ({ type: 'read-failed', outcome, receipt: cluster.receipt(2, 1) }));
     const error = await cluster.failure(values.get('a'));
     expect(error).toMatchObject({ code, outcome: undefined, retryable: true, receipt: { needed: 2, got: 1 } });
     expect(error.message).toMatch(/needed 2 .* got 1/);
   });
 
-  it('says why no answer can be read, and keeps its connections for other calls', async () => {
+  it('reports why the replies cannot be decoded, and keeps the connections open', async () => {
     const meta = Uint8Array.of(255);
     cluster.everywhere(() => ({ type: 'get-reply', found: 'found', meta, receipt: cluster.receipt(2, 2) }));
     const error = await cluster.failure(values.get('a'));
@@ -64,7 +64,7 @@ describe('a read', () => {
     expect(cluster.dials).toHaveLength(new Set(cluster.dials).size);
   });
 
-  it('times out', async () => {
+  it('fails with TIMEOUT if no node answers', async () => {
     cluster.everywhere(() => 'silence');
     expect(await cluster.failure(values.get('a', { timeoutMs: 300 }))).toMatchObject({
       code: 'TIMEOUT',
@@ -72,7 +72,7 @@ describe('a read', () => {
     });
   });
 
-  it('keeps the bytes of what it cannot decode', async () => {
+  it('puts the bytes of an undecodable value into error.raw', async () => {
     const bytes = new TextEncoder().encode('{');
     cluster.everywhere(found(cluster, 'application/json', bytes));
     const error = await cluster.failure(values.get('a'));

@@ -31,7 +31,7 @@ describe('a write', () => {
     }
   });
 
-  it('has one deadline, counted from when it was first sent by the clock of the nodes, at any node and however late', async () => {
+  it('keeps the deadline of its first attempt in every retry, even if the clocks of the nodes are a day ahead', async () => {
     const dayAhead = 86_400_000;
     cluster.stampOf = () => ({ ms: Math.trunc(cluster.time.clock.wallMs()) + dayAhead, counter: 0 });
     cluster.aheadMs = dayAhead;
@@ -51,7 +51,7 @@ describe('a write', () => {
     expect(Math.abs(said[0]! - begunAt - 5000)).toBeLessThan(10);
   });
 
-  it('is rejected where it is refused before anything is sent', async () => {
+  it('has the outcome rejected if the client refuses it before sending', async () => {
     const refused = [
       [() => values.set('a', 'x', { w: 4 }), 'INVALID_QUORUM'],
       [() => values.set('a', 'x', { level: 'foo' as 'one' }), 'INVALID_QUORUM'],
@@ -75,7 +75,7 @@ describe('a write', () => {
     expect(version?.ms).toBeLessThanOrEqual(cluster.time.clock.wallMs());
   });
 
-  it('is stamped after every write before it', async () => {
+  it('gets a higher version than every earlier write of its client', async () => {
     const results = [];
     for (let number = 0; number < 20; number += 1) results.push(await cluster.settle(values.set('a', number)));
     const stamped = results.map(({ version }) => version);
@@ -83,7 +83,7 @@ describe('a write', () => {
     expect(new Set(stamped).size).toBe(20);
   });
 
-  it('goes straight to one node, with the default W of its keyspace or the one asked for', async () => {
+  it('goes to exactly one node, with the requested W or the default of its keyspace', async () => {
     await cluster.settle(values.set('a', 'x'));
     await cluster.settle(values.set('a', 'x', { w: 3 }));
     await cluster.settle(values.set('a', 'x', { level: 'one' }));
@@ -101,7 +101,7 @@ describe('a write', () => {
     expect([...asked('delete'), ...asked('get')].map(({ sloppy }) => sloppy)).toEqual([true, true]);
   });
 
-  it('with a level and a number is refused, and with a level that no keyspace has', async () => {
+  it('is refused with INVALID_QUORUM if it has both a level and a number of replicas', async () => {
     expect((await cluster.failure(values.set('a', 1, { w: 2, level: 'quorum' }))).code).toBe('INVALID_QUORUM');
     expect((await cluster.failure(values.get('a', { r: 2, level: 'quorum' }))).code).toBe('INVALID_QUORUM');
     expect(putVersions(cluster)).toEqual([]);
@@ -124,14 +124,14 @@ describe('a write', () => {
     expect(putVersions(cluster)).toEqual([]);
   });
 
-  it('names the version that won over it', async () => {
+  it('that is superseded returns the winning version', async () => {
     cluster.everywhere(writeReply(cluster, 'superseded', { winner: aVersion, certain: false }));
     const result = await cluster.settle(values.set('a', 'x'));
     expect(result).toMatchObject({ outcome: 'superseded', certain: false });
     expect(result.winner).toBe(`0000000000010000-${'a'.repeat(32)}`);
   });
 
-  it('is unknown when no answer came in time', async () => {
+  it('fails with WRITE_UNKNOWN if no answer arrives in time', async () => {
     cluster.everywhere(() => 'silence');
     const startedAt = cluster.time.now;
     const error = await cluster.failure(values.set('a', 'x', { timeoutMs: 800 }));
@@ -140,7 +140,7 @@ describe('a write', () => {
     expect(error.message).toMatch(/^the write may have happened: no answer within 800 ms/);
   });
 
-  it('is stamped by the clocks of the nodes once they refused the clock of this machine', async () => {
+  it('is stamped with the time of the nodes after they refuse a stamp as too far ahead', async () => {
     const nodesMs = cluster.time.wallAheadMs;
     cluster.stampOf = () => ({ ms: Math.trunc(nodesMs + cluster.time.now), counter: 0 });
     cluster.time.wallAheadMs += 60_000;
@@ -155,7 +155,7 @@ describe('a write', () => {
     expect(putVersions(cluster)).toHaveLength(3);
   });
 
-  it('comes after whatever its client has read, even if the node that answered has a clock behind that', async () => {
+  it('gets a higher version than any that its client has seen, even if the clock of the node is behind that version', async () => {
     const future: Version = { ms: cluster.time.wallAheadMs + 3_600_000, counter: 7, actor: 'f'.repeat(32) };
     cluster.everywhere(found(cluster, 'text/plain', new Uint8Array(0), future));
     await cluster.settle(values.get('a'));
@@ -169,7 +169,7 @@ describe('a write', () => {
     expect((await cluster.settle(values.set('b', 2))).version > formatVersion(winner)).toBe(true);
   });
 
-  it('survives a code that this version does not know', async () => {
+  it('fails with REFUSED if a node sends an unknown error code', async () => {
     cluster.everywhere(refuse('SOMETHING_NEW'));
     expect(await cluster.failure(values.set('a', 'x'))).toMatchObject({ code: 'REFUSED', outcome: 'rejected' });
   });

@@ -14,7 +14,7 @@ beforeEach(async () => {
 });
 
 describe('connect', () => {
-  it('learns the members from one of them', () => {
+  it('learns all members from one node', () => {
     expect(kv.cluster.members.map(({ name, address }) => `${name} ${address}`)).toEqual([
       'node-1 127.0.0.1:7400',
       'node-2 127.0.0.1:7401',
@@ -23,7 +23,7 @@ describe('connect', () => {
     expect(kv.cluster).toMatchObject({ epoch: 1, keyspaces: [{ name: 'default', replicas: 3 }] });
   });
 
-  it('takes the first address that answers', async () => {
+  it('uses the first address that answers', async () => {
     cluster.stop(cluster.node(0));
     const other = await cluster.settle(
       connectWith(cluster.ports, { nodes: ['127.0.0.1:9', '127.0.0.1:7400', '127.0.0.1:7402'] }),
@@ -46,7 +46,7 @@ describe('connect', () => {
     expect(error.message).toContain('127.0.0.1:7400 (no hello in 2000 ms)');
   });
 
-  it('asks the next node if the topology of the first one makes no ring, and says so if there is none', async () => {
+  it('tries the next address after an invalid topology, and reports the invalid topology if no address is left', async () => {
     const whole = cluster.topology();
     const broken = { ...whole, partitions: 3, owners: [0, 1, 2] };
     cluster.topology = () => broken;
@@ -60,7 +60,7 @@ describe('connect', () => {
     expect(told).toEqual([]);
   });
 
-  it('leaves no timer behind', async () => {
+  it('leaves no timer pending after close()', async () => {
     await cluster.settle(values.set('a', 1));
     await kv.close();
     await cluster.time.pass(10);
@@ -69,7 +69,7 @@ describe('connect', () => {
 });
 
 describe('a call', () => {
-  it('names what is wrong with its keyspace or its key', async () => {
+  it('reports an unknown keyspace or an invalid key with a specific error code', async () => {
     const unknown = await cluster.failure(kv.keyspace('nowhere').get('a'));
     expect(unknown).toMatchObject({
       code: 'UNKNOWN_KEYSPACE',
@@ -80,7 +80,7 @@ describe('a call', () => {
     expect((await cluster.failure(values.delete('\ud800'))).code).toBe('KEY_INVALID');
   });
 
-  it('ends when its signal says so, and says what is known', async () => {
+  it('fails with ABORTED, with the outcome unknown after sending and rejected before', async () => {
     cluster.everywhere(() => 'silence');
     const abort = new AbortController();
     const write = cluster.failure(values.set('a', 1, { signal: abort.signal }));
@@ -90,7 +90,7 @@ describe('a call', () => {
     expect(early).toMatchObject({ code: 'ABORTED', outcome: 'rejected' });
   });
 
-  it('fails when the client is closed, before or meanwhile', async () => {
+  it('fails if the client is closed before or during the call', async () => {
     cluster.everywhere(() => 'silence');
     const read = cluster.failure(values.get('a'));
     const write = cluster.failure(values.set('a', 1));
@@ -100,7 +100,7 @@ describe('a call', () => {
     expect((await cluster.failure(values.get('a'))).code).toBe('CLOSED');
   });
 
-  it('is disposed of with its scope', async () => {
+  it('works on a client that is declared with `await using`', async () => {
     {
       await using other = await cluster.settle(connectWith(cluster.ports, 'kv://127.0.0.1:7401'));
       expect(await cluster.settle(other.keyspace().get('a'))).toBeUndefined();
@@ -109,13 +109,13 @@ describe('a call', () => {
   });
 });
 
-describe('a cluster that changes', () => {
-  /** A link to every node, made by asking each key of many. */
+describe('when the cluster changes, the client', () => {
+  /** Opens a link to every node by writing several keys. */
   async function useEveryNode(): Promise<void> {
     for (let number = 0; number < 10; number += 1) await cluster.settle(values.set(`k${number}`, number));
   }
 
-  it('is asked again who it is after a node was lost, and calls follow the node to its new address', async () => {
+  it('fetches the topology again after it loses a node, and follows the node to its new address', async () => {
     await useEveryNode();
     const [moving] = cluster.nodes;
     if (moving === undefined) throw new Error('there are nodes');
@@ -130,7 +130,7 @@ describe('a cluster that changes', () => {
     expect(moving.got('put').length).toBeGreaterThan(0);
   });
 
-  it('is asked in the data centre of its first node, also once that one has left', async () => {
+  it('stays in the data centre of its first node, even after that node has left', async () => {
     cluster = new FakeCluster();
     const [first, near, far] = [cluster.node(0), cluster.node(1), cluster.node(2)];
     first.dataCentre = 'berlin';
@@ -149,7 +149,7 @@ describe('a cluster that changes', () => {
     expect(far.got('put')).toEqual([]);
   });
 
-  it('is asked again when a frame shows a newer epoch, once', async () => {
+  it('fetches the topology once when frames show a newer epoch', async () => {
     cluster.epoch = 2;
     await Promise.all([cluster.settle(values.set('a', 1)), cluster.settle(values.set('b', 1))]);
     await cluster.time.pass(10);
@@ -158,7 +158,7 @@ describe('a cluster that changes', () => {
     expect(requests).toHaveLength(2);
   });
 
-  it('a node of another cluster at a known address is not talked to', async () => {
+  it('sends no request to a node of another cluster at a known address', async () => {
     const imposter = cluster.node(0);
     imposter.clusterId = '22222222-2222-4222-8222-222222222222';
     cluster.stop(imposter);

@@ -115,7 +115,7 @@ export class KvClient implements AsyncDisposable {
   }
 }
 
-/** For `PageWriter` and `BackdatedWriter`. A field of the client would be public, and in every bundle. */
+/** Gives `PageWriter` and `BackdatedWriter` the cluster of a client. A field of the client would be public, and in every bundle. */
 export const clustersOfClients: WeakMap<KvClient, Cluster> = /* @__PURE__ */ new WeakMap();
 
 /**

@@ -89,7 +89,7 @@ export class Cluster implements ClusterView {
   readonly watching: WatchDependencies & RequestDriverDependencies & { readonly clock: WriteClock };
   readonly locking: LockDependencies;
   readonly #closed: AbortController;
-  /** By the name of the keyspace. */
+  /** Keyed by keyspace name. */
   readonly #watches = new Map<string, KeyWatches>();
   readonly dateOffsetMs: ClientPorts['dateOffsetMs'];
   readonly #ports: ClientPorts;
@@ -103,7 +103,9 @@ export class Cluster implements ClusterView {
   readonly #lockQueue: SendQueue;
   readonly #writes: KeyQueues;
   readonly #hello: Hello;
-  /** The founding id that nodes name in their hello. A cluster that is founded again on empty disks keeps its id, but not this one. */
+  /**
+   * The founding id from the hellos of the nodes. A cluster that is bootstrapped again keeps its cluster id, but gets a new founding id.
+   */
   #founding: string | undefined;
   readonly #home: Home | undefined;
   #topology: TopologyView | undefined;
@@ -111,7 +113,7 @@ export class Cluster implements ClusterView {
    * True if, since the last fetch, a node was lost or another member answered at its address. The node may have moved.
    */
   #isStale = false;
-  /** The last node whose frame had a later epoch than the topology had then. */
+  /** The last node that sent a frame with a newer epoch than the client's topology. */
   #ahead: { readonly address: string; readonly epoch: number } | undefined;
   #refreshedAt = Number.NEGATIVE_INFINITY;
   readonly #fetching: TopologyFetchDependencies;
@@ -204,7 +206,7 @@ export class Cluster implements ClusterView {
     const lockRequests = { ...this.#requests, queue: this.#lockQueue };
     this.#lockCallDependencies = {
       ...this.#callDependencies,
-      // The node sets the deadline of a lock: the clock that this client heard last may be behind.
+      // The node sets the deadline of a lock, because the client's last reading of a node's clock may be behind.
       clock: { stamp: () => this.#clock.stamp(), deadlineAfter: () => undefined },
       run: (request, call) => runRequest(lockRequests, request, call),
     };
@@ -243,7 +245,7 @@ export class Cluster implements ClusterView {
     this.#ports.warn?.(code, message);
   }
 
-  /** Begins a call in a keyspace: its time starts here. @throws KvError INVALID_TIMEOUT, ABORTED */
+  /** Begins a call in a keyspace, and starts its timeout. @throws KvError INVALID_TIMEOUT, ABORTED */
   beginCall(keyspace: string, options: CallOptions, traceparent: string | undefined, isForLock = false): KeyspaceCall {
     const dependencies = isForLock ? this.#lockCallDependencies : this.#callDependencies;
     return new KeyspaceCall(dependencies, keyspace, this.#callClock.begin(options, traceparent));
@@ -405,7 +407,7 @@ export class Cluster implements ClusterView {
     );
   }
 
-  /** @throws RingError when the owners are not those of a ring */
+  /** @throws RingError if the owners in the topology do not form a valid ring */
   #learn(state: TopologyState): void {
     if (this.#topology !== undefined && state.epoch < this.#topology.epoch) return;
     this.#topology = new TopologyView(

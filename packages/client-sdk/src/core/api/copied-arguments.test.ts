@@ -1,11 +1,11 @@
-/** What a call is given may be used again at once: for the next call, as a rule. */
+/** Calls copy their arguments, so the caller may reuse a buffer or an object at once, usually for the next call. */
 import { beforeEach, describe, expect, it } from 'vitest';
 import { writeReply } from '../../testing/fake-answers.ts';
 import { FakeCluster } from '../../testing/fake-cluster.ts';
 import type { StandardSchema } from '../values/standard-schema.ts';
 import type { Keyspace } from './keyspace.ts';
 
-/** More than are under way at once, here or at the nodes. */
+/** More calls than can be in flight at once, so that some of them wait. */
 const many = Array.from({ length: 400 }, (_, index) => index);
 
 let cluster: FakeCluster;
@@ -35,7 +35,7 @@ function written(): Map<string, string> {
 }
 
 describe.each(Object.entries(keyspaces))('%s', (_name, schema) => {
-  it('a set stores the bytes, and the object, that it was called with, under the key of then', {
+  it('set stores the key and the value as they were at the time of the call', {
     tags: 'thorough',
   }, async () => {
     const values = await open(schema);
@@ -55,7 +55,7 @@ describe.each(Object.entries(keyspaces))('%s', (_name, schema) => {
     expect(written()).toEqual(new Map(expected));
   });
 
-  it('so does a batch, however many operations it has', async () => {
+  it('batch copies the keys and values of all its operations at the time of the call', async () => {
     const values = await open(schema);
     const buffers = many.map((n) => Buffer.from(`value ${n}`));
     const operations = buffers.map((value, n) => ({ type: 'set', key: Buffer.from(`key ${n}`), value }) as const);
@@ -69,7 +69,7 @@ describe.each(Object.entries(keyspaces))('%s', (_name, schema) => {
   });
 });
 
-describe.each(Object.entries(keyspaces))('%s, of a generator that fills the same memory again', (_name, schema) => {
+describe.each(Object.entries(keyspaces))('%s, given a generator that reuses one buffer', (_name, schema) => {
   const texts = many.map((n) => String(n).padStart(3, '0'));
   function* filled(): Generator<Buffer> {
     const buffer = Buffer.alloc(3);
@@ -82,7 +82,9 @@ describe.each(Object.entries(keyspaces))('%s, of a generator that fills the same
     for (const buffer of filled()) yield [buffer, buffer];
   }
 
-  it('setMany stores every entry as it came, and deleteMany deletes every key', { tags: 'thorough' }, async () => {
+  it('setMany stores every entry as it was yielded, and deleteMany deletes every key', {
+    tags: 'thorough',
+  }, async () => {
     const values = await open(schema);
     await cluster.settle(values.setMany(entries()));
     expect(written()).toEqual(new Map(texts.map((text) => [text, text])));
@@ -93,19 +95,19 @@ describe.each(Object.entries(keyspaces))('%s, of a generator that fills the same
 });
 
 describe('writes to one key that are not awaited keep their order', () => {
-  /** Judges the text `slow` a second later, and all else at once. */
+  /** A schema that validates the text `slow` after a second, and all other values at once. */
   const hesitant = schemaThat((result) => {
     if ((result as { value?: unknown }).value !== 'slow') return result;
     return new Promise((resolve) => cluster.time.set(1000, () => resolve(result)));
   });
 
-  it('where a schema judges at once', async () => {
+  it('with a synchronous schema', async () => {
     const values = await open(keyspaces['with a schema']);
     const [set, deleted] = await cluster.settle(Promise.all([values.set('a', 1), values.delete('a')]));
     expect(set.version < deleted.version).toBe(true);
   });
 
-  it('behind a batch, however many operations it has', async () => {
+  it('behind a large setMany', async () => {
     const values = await open(undefined);
     const all = values.setMany(many.map((n) => [`${n}`, 'old']));
     const later = Promise.all([values.set('399', 'new'), values.delete('398')]);
@@ -114,14 +116,14 @@ describe('writes to one key that are not awaited keep their order', () => {
     expect(batch[398]!.version < deleted.version).toBe(true);
   });
 
-  it('behind one that a schema judges later, and no other key waits for that', async () => {
+  it('behind a write with a slow schema, which does not delay other keys', async () => {
     const values = await open(hesitant);
     const calls = [values.set('a', 'slow'), values.set('a', 'quick'), values.delete('a'), values.set('b', 'quick')];
     const [slow, quick, deleted, other] = (await cluster.settle(Promise.all(calls))).map(({ version }) => version);
     expect([other, slow, quick, deleted].toSorted()).toEqual([other, slow, quick, deleted]);
   });
 
-  it('behind one whose value is never judged: that ends by its deadline', async () => {
+  it('behind a write whose schema never answers, and which times out', async () => {
     const endless = schemaThat((result) =>
       (result as { value?: unknown }).value === 'slow' ? new Promise(() => undefined) : result,
     );
@@ -133,7 +135,7 @@ describe('writes to one key that are not awaited keep their order', () => {
     expect((await cluster.settle(quick)).outcome).toBe('applied');
   });
 
-  it('in a keyspace that is looked for when the first is called, and known when the second is', async () => {
+  it('if the client learns of the keyspace between the first and the second write', async () => {
     const kv = await cluster.connect();
     for (const node of cluster.nodes.slice(1)) node.isDumb = true;
     const orders = kv.keyspace('orders');

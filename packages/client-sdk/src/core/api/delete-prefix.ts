@@ -7,7 +7,7 @@ import { checkOptions, wrongType } from '../values/option-names.ts';
 import type { ReadOptions, WriteOptions } from '../values/options.ts';
 import type { Keyspace } from './keyspace.ts';
 
-/** They apply to each page of the scan, and to each deletion. */
+/** These options apply to each page of the scan, and to each deletion. */
 export type DeletePrefixOptions = ReadOptions & Omit<WriteOptions, 'context'>;
 
 const prefixOptionNames = ['timeoutMs', 'signal', 'level', 'r', 'w', 'sloppy'];
@@ -35,7 +35,7 @@ export async function deletePrefix<Value, Input>(
 interface Deleting {
   readonly options?: WriteOptions;
   readonly maxInFlight?: number;
-  /** Gets the number of keys that are deleted so far. */
+  /** Called after each deletion with the number of keys deleted so far. */
   readonly onDeleted?: (count: number) => void;
 }
 

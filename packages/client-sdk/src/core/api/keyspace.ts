@@ -65,7 +65,7 @@ export class Keyspace<Value = unknown, Input = Value, ListedKey extends Key = Ke
   }
 
   /**
-   * Returns the value, or undefined if there is none.
+   * Returns the value, or undefined if the key has no value.
    * @throws KvError `SIBLINGS` if there are several and the keyspace has no `resolve`, `RESOLVE` if that function threw
    */
   async get(key: Key, options: ReadOptions = {}): Promise<Value | undefined> {
@@ -427,7 +427,7 @@ function withValue<Value>(result: Omit<UpdateResult, 'value'>, { value, parse }:
   });
 }
 
-/** A closure created inside the method would keep the caller's value in memory beside the encoded one. */
+/** This is a separate function, because a closure inside the method would keep the caller's value in memory beside the encoded one. */
 function writing(key: Uint8Array, value: EncodedValue | undefined, options: SetOptions): Run<WriteResult> {
   return (call) => call.write(key, value, options);
 }

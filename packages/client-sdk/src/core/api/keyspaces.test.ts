@@ -13,7 +13,7 @@ beforeEach(async () => {
   kv = await cluster.connect();
 });
 
-/** The topology of the next epoch, with one keyspace more. */
+/** Adds the keyspace `orders`, and answers with the topology of the next epoch. */
 const grown: Behaviour = () => {
   cluster.epoch += 1;
   const topology = cluster.topology();
@@ -23,7 +23,7 @@ const grown: Behaviour = () => {
 };
 
 describe('keyspaces', () => {
-  it('are made by any node, and usable at once', async () => {
+  it('create sends the change to one node, and the client knows the keyspace at once', async () => {
     cluster.everywhere(grown);
     expect(await cluster.settle(kv.keyspaces.create('orders', { ttlMs: 5, replicas: 2 }))).toMatchObject({
       name: 'orders',
@@ -34,7 +34,7 @@ describe('keyspaces', () => {
     expect(await cluster.settle(kv.keyspaces.list())).toHaveLength(2);
   });
 
-  it('get another number of replicas', async () => {
+  it('alter sends a new number of replicas, and passes KEYSPACE_RESIZING on', async () => {
     cluster.everywhere(grown);
     await cluster.settle(kv.keyspaces.alter('default', { replicas: 2, ttlMs: 5 }));
     const sent = cluster.nodes.flatMap((node) => node.got('change-keyspace'));
@@ -44,7 +44,7 @@ describe('keyspaces', () => {
     expect(await cluster.failure(refused)).toMatchObject({ code: 'KEYSPACE_RESIZING', outcome: 'rejected' });
   });
 
-  it('are renamed, and listed under their new name', async () => {
+  it('rename sends the new name, and returns the renamed keyspace', async () => {
     cluster.everywhere(grown);
     const renamed = kv.keyspaces.rename('new', 'orders', { replace: true });
     expect(await cluster.settle(renamed)).toMatchObject({ name: 'orders' });
@@ -52,7 +52,7 @@ describe('keyspaces', () => {
     expect(sent).toMatchObject([{ change: { kind: 'rename', name: 'new', to: 'orders', replaces: true } }]);
   });
 
-  it('are made only if they are missing, by the first client', async () => {
+  it('ensure creates only a missing keyspace, and refuses another mode or an unknown setting', async () => {
     cluster.everywhere(grown);
     expect(await cluster.settle(kv.keyspaces.ensure('orders', { ttlMs: 5 }))).toMatchObject({ name: 'orders' });
     expect(await cluster.settle(kv.keyspaces.ensure('orders', { replicas: 1 }))).toMatchObject({ name: 'orders' });
@@ -69,7 +69,7 @@ describe('keyspaces', () => {
     expect((await cluster.failure(misspelt)).code).toBe('INVALID_KEYSPACE');
   });
 
-  it('that exist with other settings stay as they are, and the caller is warned', async () => {
+  it('ensure leaves an existing keyspace with other settings unchanged, and warns', async () => {
     const [first] = cluster.topology().keyspaces;
     cluster.further.push({ ...first!, id: 2, name: 'orders', ttlMs: 5 });
     const ensure = (settings: NewKeyspace) => cluster.settle(kv.keyspaces.ensure('orders', settings));
@@ -83,7 +83,7 @@ describe('keyspaces', () => {
     expect(cluster.nodes.flatMap((node) => node.got('change-keyspace'))).toEqual([]);
   });
 
-  it('make ensure throw if they lack a guarantee that it is given, and not for settings that it leaves out', async () => {
+  it('ensure throws if the existing keyspace lacks a requested guarantee, and ignores omitted settings', async () => {
     const [first] = cluster.topology().keyspaces;
     cluster.further.push({ ...first!, id: 2, name: 'expiring', mode: 'strong', sloppy: false, ttlMs: 5 });
     const refused = { default: [{ ttlMs: 5 }, { sloppy: false }], expiring: [{ ttlMs: 0 }] };
@@ -98,7 +98,7 @@ describe('keyspaces', () => {
     expect(cluster.nodes.flatMap((node) => node.got('change-keyspace'))).toEqual([]);
   });
 
-  it('are made again by ensure if another client has dropped them', async () => {
+  it('ensure creates a keyspace again if another client has dropped it', async () => {
     cluster.everywhere(grown);
     await cluster.settle(kv.keyspaces.ensure('orders'));
     cluster.further.length = 0;
@@ -107,7 +107,7 @@ describe('keyspaces', () => {
     expect(cluster.nodes.flatMap((node) => node.got('change-keyspace'))).toHaveLength(2);
   });
 
-  it('are listed with all their settings', async () => {
+  it('list returns all settings of each keyspace', async () => {
     expect(await cluster.settle(kv.keyspaces.list())).toEqual([
       {
         ...{ name: 'default', replicas: 3, mode: 'eventual', conflict: 'last-write-wins', sloppy: true },
@@ -116,7 +116,7 @@ describe('keyspaces', () => {
     ]);
   });
 
-  it('are listed with their copies by data centre', async () => {
+  it('ensure returns the copies by data centre', async () => {
     const spread = ['berlin', 'paris'].map((dataCentre) => ({ keyspaceId: 1, dataCentre, copies: 2 }));
     const still = { moving: [], leaving: [], votersBefore: [], former: [], ringBefore: [], paused: false, wanted: 0 };
     const topology = { ...cluster.topology(), elastic: { ...still, spread } };
@@ -130,7 +130,7 @@ describe('keyspaces', () => {
     });
   });
 
-  it('a change that some nodes do not go by yet is made, and names them', async () => {
+  it('create and drop succeed, and name the nodes that have not confirmed the change', async () => {
     cluster.everywhere((message, node) => {
       const { type: _, ...topology } = grown(message, node) as Extract<Message, { type: 'topology' }>;
       return { type: 'topology-behind', topology, behind: [topology.members[1]!.id] };
@@ -140,14 +140,14 @@ describe('keyspaces', () => {
     expect(await cluster.settle(kv.keyspaces.drop('orders', { confirm: 'orders' }))).toEqual({ behind });
   });
 
-  it('that others made since are found by asking again', async () => {
+  it('a call fetches the topology again to find a keyspace that another client created', async () => {
     await expect(cluster.settle(kv.keyspace('orders').get('a'))).rejects.toMatchObject({ code: 'UNKNOWN_KEYSPACE' });
     const [first] = cluster.topology().keyspaces;
     cluster.further.push({ ...first!, id: 2, name: 'orders' });
     expect(await cluster.settle(kv.keyspace('orders').get('a'))).toBeUndefined();
   });
 
-  it('are not said to be none by less than a majority of the voters', async () => {
+  it('a call fails with UNKNOWN_KEYSPACE only if a majority of the voters answered', async () => {
     const unknown = (): Promise<unknown> => cluster.settle(kv.keyspace('orders').set('a', 1));
     cluster.stop(cluster.node(2));
     await expect(unknown()).rejects.toMatchObject({ code: 'UNKNOWN_KEYSPACE', retryable: false, outcome: 'rejected' });
@@ -158,7 +158,7 @@ describe('keyspaces', () => {
     });
   });
 
-  it('are found at the nodes that it was given, where members cannot be reached at their own addresses', async () => {
+  it('a call finds a new keyspace through the seeds if the addresses of the members are unreachable', async () => {
     const topology = cluster.topology.bind(cluster);
     const inside = (): ReturnType<typeof topology> => {
       const members = topology().members.map((member, index) => ({ ...member, address: `inside-${index}:7400` }));
@@ -173,7 +173,7 @@ describe('keyspaces', () => {
     expect(await cluster.settle(orders.get('a'))).toBeUndefined();
   });
 
-  it('are asked for once, however many requests wait for the answer', async () => {
+  it('concurrent calls to an unknown keyspace share one topology request to each node', async () => {
     const before = cluster.nodes.flatMap((node) => node.got('topology-request')).length;
     const gets = ['a', 'b', 'c'].map((key) => kv.keyspace('none').get(key));
     expect((await cluster.settle(Promise.allSettled(gets))).map(({ status }) => status)).toEqual(
@@ -192,19 +192,19 @@ describe('keyspaces', () => {
     ['orders', { mode: 'weak' }],
     ['orders', { sloppy: 'yes' }],
     ['orders', { colour: 'red' }],
-  ])('are not asked for as %.10s with %o: nothing is sent', async (name, settings) => {
+  ])('create refuses %.10s with %o, and sends nothing', async (name, settings) => {
     const creation = kv.keyspaces.create(name, settings);
     await expect(cluster.settle(creation)).rejects.toMatchObject({ code: 'INVALID_KEYSPACE', outcome: 'rejected' });
     expect(cluster.nodes.flatMap((node) => node.got('change-keyspace'))).toEqual([]);
   });
 
-  it('a change that no node can have decided says so, though the last one asked could not be reached', async () => {
+  it('create fails with TOO_FEW_VOTERS even if the last node that it tried was unreachable', async () => {
     cluster.everywhere(() => ({ type: 'error', code: 'TOO_FEW_VOTERS', message: 'alone' }));
     cluster.stop(cluster.node(2));
     await expect(cluster.settle(kv.keyspaces.create('orders'))).rejects.toMatchObject({ code: 'TOO_FEW_VOTERS' });
   });
 
-  it('a change that a node cannot have decided is asked of another, under the same id', async () => {
+  it('create is retried with the same id after TOO_FEW_VOTERS', async () => {
     let asked = 0;
     cluster.everywhere((message, node) => {
       asked += 1;
@@ -217,7 +217,7 @@ describe('keyspaces', () => {
   });
 
   it.each(['STAMP_TOO_FAR_AHEAD', 'OPERATION_FORGOTTEN'])(
-    'a change whose id was refused as %s is asked for under another while it is certain that nobody made it',
+    'create is retried with a new id after %s if no earlier attempt can have been applied',
     async (code) => {
       let asked = 0;
       cluster.everywhere((message, node) => {
@@ -231,7 +231,7 @@ describe('keyspaces', () => {
     },
   );
 
-  it('a change that may have been made keeps its id, and is never said not to be made', async () => {
+  it('create keeps its id after CHANGE_UNKNOWN, and never reports the change as rejected', async () => {
     let asked = 0;
     cluster.everywhere(() => {
       asked += 1;
@@ -247,7 +247,7 @@ describe('keyspaces', () => {
     expect(new Set(ids).size).toBe(1);
   });
 
-  it('reports an uncertain change as unknown', async () => {
+  it('create fails with WRITE_UNKNOWN if every node answers CHANGE_UNKNOWN', async () => {
     cluster.everywhere(() => ({ type: 'error', code: 'CHANGE_UNKNOWN', message: 'it may be decided' }));
     await expect(cluster.settle(kv.keyspaces.create('orders', {}, { timeoutMs: 500 }))).rejects.toMatchObject({
       code: 'WRITE_UNKNOWN',
@@ -255,13 +255,13 @@ describe('keyspaces', () => {
     });
   });
 
-  it('that make no sense are refused once and for all', async () => {
+  it('create is not retried after KEYSPACE_EXISTS', async () => {
     cluster.everywhere(() => ({ type: 'error', code: 'KEYSPACE_EXISTS', message: 'there is one' }));
     await expect(cluster.settle(kv.keyspaces.create('default'))).rejects.toMatchObject({ code: 'KEYSPACE_EXISTS' });
     expect(cluster.nodes.flatMap((node) => node.got('change-keyspace'))).toHaveLength(1);
   });
 
-  it('are dropped only by who says their name twice', async () => {
+  it('drop requires the name of the keyspace as confirm', async () => {
     const unconfirmed = [undefined, { confirm: 'yes' }] as { confirm: string }[];
     for (const options of unconfirmed) {
       expect((await cluster.failure(kv.keyspaces.drop('default', options))).code).toBe('CONFIRMATION_NEEDED');

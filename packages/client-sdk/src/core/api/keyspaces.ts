@@ -16,7 +16,7 @@ export interface NewKeyspace extends KeyspaceSettings {
   readonly replicas?: Copies | undefined;
 }
 
-/** Mode and conflict rule stay as they are; a `ttlMs` of 0 is for ever, and a `changesKeptMs` of 0 keeps no changes. */
+/** The mode and the conflict rule cannot change. A `ttlMs` of 0 means no expiry, and a `changesKeptMs` of 0 keeps no changes. */
 export interface ChangedKeyspace extends Omit<KeyspaceSettings, 'mode' | 'conflict'> {
   /**
    * N, or a number for each data centre. The cluster adds or drops copies in the background, after the call returns. A
@@ -33,7 +33,7 @@ export interface ListedKeyspace extends KeyspaceInfo {
 }
 
 export interface EnsuredKeyspace extends ListedKeyspace {
-  /** The given settings in which the existing keyspace differs. Empty if it has them all, or if the call has made it. */
+  /** The given settings in which the existing keyspace differs. Empty if all settings match, or if the call created the keyspace. */
   readonly differences: readonly (keyof NewKeyspace)[];
 }
 
@@ -57,7 +57,7 @@ export class Keyspaces {
     this.#cluster = cluster;
   }
 
-  /** The keyspaces with all their settings, as a node has them now. @throws KvError UNREACHABLE */
+  /** Fetches the keyspaces with all their settings from a node. @throws KvError UNREACHABLE */
   async list(options: Pick<CallOptions, 'timeoutMs' | 'signal'> = {}): Promise<readonly ListedKeyspace[]> {
     const { elastic, journals } = await this.#cluster.refresh(options);
     const { topology } = this.#cluster;
@@ -120,8 +120,8 @@ export class Keyspaces {
   }
 
   /**
-   * @throws KvError UNKNOWN_KEYSPACE, INVALID_KEYSPACE, and as {@link create}; KEYSPACE_RESIZING, MEMBER_DOWN, MEMBERS_TOO_OLD, NO_ROOM where the number
-   *   of replicas cannot change now
+   * @throws KvError UNKNOWN_KEYSPACE, INVALID_KEYSPACE, and as {@link create}; KEYSPACE_RESIZING, MEMBER_DOWN, MEMBERS_TOO_OLD, NO_ROOM
+   *   where the number of replicas cannot change now
    */
   async alter(
     name: string,

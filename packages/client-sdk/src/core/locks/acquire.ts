@@ -20,7 +20,7 @@ export interface LockOptions {
   readonly signal?: AbortSignal | undefined;
   /** Ends the wait with `TIMEOUT`. Default: `lock` waits for ever, and `tryLock` has the timeout of the client. */
   readonly timeoutMs?: number | undefined;
-  /** Says who holds the lock, such as the address of a leader. The value of the key is `{ id, holder }`. */
+  /** Identifies the holder of the lock, such as the address of a leader. The value of the key is `{ id, holder }`. */
   readonly holder?: string | undefined;
 }
 
@@ -115,15 +115,15 @@ export class Locks {
   }
 }
 
-/** One call that wants a lock. */
+/** The state of one call that waits for a lock. */
 interface Wait {
   readonly key: LockKey;
   readonly waits: boolean;
-  /** Its reason is the error of the call. */
+  /** Stops the wait. The abort reason becomes the error of the call. */
   readonly stop: AbortController;
   /** Why the call has no lock yet. */
   obstacle: string;
-  /** True once a write may have been made. */
+  /** True once a write of the lock may have been applied, so that a failed call must remove the lock. */
   mayHold?: boolean;
 }
 

@@ -24,7 +24,7 @@ export interface Lock extends AsyncDisposable {
   release(): Promise<boolean>;
 }
 
-/** A lock that is released within this time costs no watch. No lock has a shorter time to live. */
+/** The watch starts after this delay, so a lock that is released sooner needs no watch. It equals the minimum time to live. */
 const watchAfterMs = 100;
 
 export class HeldLock implements Lock {
@@ -97,7 +97,9 @@ export class HeldLock implements Lock {
     }
   }
 
-  /** Renews at once if the key is deleted or its keyspace is replaced, so that the holder learns of it before the next one begins. */
+  /**
+   * Renews at once if the key is deleted or its keyspace is replaced, so that the holder learns of the loss before the next holder begins.
+   */
   async #watch(): Promise<void> {
     const { signal } = this.#over;
     await this.#key.pause(watchAfterMs, signal);

@@ -33,22 +33,24 @@ export interface LockDependencies {
   boundLatency(ms: number): () => void;
 }
 
-/** A write of the lock that is known to be made. The times are monotonic milliseconds. */
+/** A confirmed write of the lock. The times are monotonic milliseconds. */
 export interface Lease {
   readonly version: string;
   readonly renewAt: number;
-  /** The holder must stop by then. */
+  /** The time by which the holder must stop. */
   readonly endsAt: number;
   /** How long the holder's other requests may take, in milliseconds. At the nodes a renewal waits behind them. */
   readonly othersWithinMs: number;
 }
 
-/** Shares of the time to live, counted from before the write is sent. */
+/** A lock is renewed after this share of its time to live, counted from before the write is sent. */
 const renewShare = 1 / 3;
-/** The rest allows for late timers, for the error of the clocks, and for the holder to stop. */
+/** The holder trusts the lock for this share of its time to live. The rest allows for late timers, clock error and the time to stop. */
 const trustedShare = 0.8;
 
-/** The share of the time to live by which the holder's other requests may delay a renewal. It is small, because the send limit reacts late. */
+/**
+ * The share of the time to live by which the holder's other requests may delay a renewal. It is small, because the send limit reacts late.
+ */
 const delayShare = 1 / 50;
 
 const maxPauseMs = 250;

@@ -1,4 +1,4 @@
-/** The requests of a lock beside a frozen node and beside other work. */
+/** Tests the requests of a lock while a node is frozen, and while the client is busy with other writes. */
 import type { Message } from '@kv/wire';
 import { beforeEach, expect, it } from 'vitest';
 import { FakeCluster } from '../../testing/fake-cluster.ts';
@@ -33,7 +33,7 @@ async function millisecondsOf(call: Promise<unknown>): Promise<number> {
 }
 
 it.each(['tryLock', 'lock'] as const)(
-  '%s gets a free lock soon, and leaves its deadline to the node',
+  '%s gets a free lock within a second despite a frozen node, and lets the node set the deadline',
   async (method) => {
     const kv = await cluster.connect();
     expect(await millisecondsOf(kv.keyspace('locks')[method]('name'))).toBeLessThan(1000);
@@ -44,7 +44,7 @@ it.each(['tryLock', 'lock'] as const)(
   },
 );
 
-it('a watch soon moves to another node', async () => {
+it('a watch moves from a frozen node to another node within two seconds', async () => {
   const kv = await cluster.connect();
   expect(await millisecondsOf(kv.keyspace('locks').watch('name').next())).toBeLessThan(2000);
   await kv.close();

@@ -113,7 +113,7 @@ describe('taking a lock', () => {
     },
   );
 
-  it('says at its timeout what stood in the way', async () => {
+  it('names the obstacle in its TIMEOUT error', async () => {
     await take();
     await expect(settled(wait({ timeoutMs: 500 }))).rejects.toMatchObject({
       code: 'TIMEOUT',
@@ -132,7 +132,7 @@ describe('taking a lock', () => {
 });
 
 describe('a held lock', () => {
-  it('outlasts renewals whose request or answer is lost, and keeps its token', async () => {
+  it('survives renewals whose request or answer is lost, and keeps its token', async () => {
     const lock = await take();
     faults = [{ loses: 'answer' }, {}, { loses: 'request' }, {}, { loses: 'answer' }];
     await pass(5 * ttlMs);
@@ -152,7 +152,7 @@ describe('a held lock', () => {
     });
   });
 
-  it('aborts its signal at once if a renewal is forbidden, and when asked after a pause of the process', async () => {
+  it('aborts its signal at once if a renewal is forbidden, or if the signal is read after a long pause of the process', async () => {
     const lock = await take();
     faults = [{ refused: new KvError('FORBIDDEN', 'no right') }];
     await pass(ttlMs / 2);
@@ -187,7 +187,7 @@ describe('a held lock', () => {
     expect([held, lock.signal.aborted, vi.getTimerCount()]).toEqual([undefined, true, 0]);
   });
 
-  it('ends with its client, as does a wait', async () => {
+  it('and a waiting call both end with CLOSED when the client closes', async () => {
     const lock = await take();
     const waiting = wait();
     closed.abort();

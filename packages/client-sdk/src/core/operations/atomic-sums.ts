@@ -60,7 +60,7 @@ async function changeChecked(
   }
 }
 
-/** Reads the keys, and returns for each its sum or else the cause of its failure. */
+/** Reads the keys, and returns for each key the sum that its addition would give, or the reason why the addition would fail. */
 async function sumsNow(call: KeyspaceCall, parts: readonly AddingPart[]): Promise<Map<NamedPart, number | string>> {
   const sumNow = async (part: AddingPart): Promise<[NamedPart, number | string]> => {
     const answer = await call.read(part.key, {});

@@ -54,7 +54,7 @@ const atomicRules: RetryRules = {
   adapt: (message, { isRetry }) => (isRetry ? { ...(message as AtomicChange), retry: true } : message),
 };
 
-/** The answer is a conflict as an error to throw, because the request driver retries on errors of its own. */
+/** A conflict is returned as a result for the caller to throw, because the request driver retries on errors of its own. */
 export function atomicChangeRequest(
   clock: WriteTime,
   to: Route,

@@ -15,7 +15,7 @@ beforeEach(async () => {
 
 const textOf = (bytes: Uint8Array): string => new TextDecoder().decode(bytes);
 
-/** Keys that begin with `bad` cannot be read or written, those with `gone` are absent. */
+/** Keys that begin with `bad` cannot be read or written, and keys that begin with `gone` are absent. */
 function serve(message: Message): Message | 'silence' {
   if (!('key' in message)) return 'silence';
   const key = textOf(message.key);
@@ -33,7 +33,7 @@ function serve(message: Message): Message | 'silence' {
 }
 
 describe('getMany', () => {
-  it('gives an outcome for each key in their order, whatever becomes of the others', async () => {
+  it('returns an outcome for each key in order, even if some reads fail', async () => {
     cluster.everywhere(serve);
     const keys = ['a', 'bad', 'gone', '', 'b'];
     const outcomes = await cluster.settle(kv.keyspace().getMany(keys, { timeoutMs: 500 }));
@@ -50,7 +50,7 @@ describe('getMany', () => {
 });
 
 describe('a batch', () => {
-  it('does each operation by its own options, and returns the outcome and receipt of each', async () => {
+  it('runs each operation with its own options, and returns the outcome and receipt of each', async () => {
     cluster.everywhere(serve);
     const outcomes = await cluster.settle(
       kv.keyspace().batch(
@@ -76,7 +76,7 @@ describe('a batch', () => {
     expect(cluster.nodes.flatMap((node) => node.got('get'))).toMatchObject([{ r: 1 }]);
   });
 
-  it('keeps the outcomes of the others when a schema throws', async () => {
+  it('keeps the outcomes of the other keys when a schema throws for one key', async () => {
     cluster.everywhere(serve);
     const schema: StandardSchema<unknown, string> = {
       '~standard': {
@@ -93,11 +93,11 @@ describe('a batch', () => {
   });
 });
 
-describe('many operations of which some make no sense', () => {
-  /** From JavaScript, where nobody checks. */
+describe('batch and getMany with invalid arguments', () => {
+  /** A JavaScript caller can pass this, because no compiler checks the type. */
   const noKey = undefined as unknown as string;
 
-  it('each have an outcome of their own, and take nothing from the others', async () => {
+  it('fail only the invalid operations, and run the others', async () => {
     cluster.everywhere(serve);
     const nonsense = null as unknown as { type: 'get'; key: string };
     const outcomes = await cluster.settle(
@@ -120,7 +120,7 @@ describe('many operations of which some make no sense', () => {
     ]);
   });
 
-  it.each([undefined, null, 7, {}])('refuses a key that is %s', async (key) => {
+  it.each([undefined, null, 7, {}])('refuse a key that is %s', async (key) => {
     cluster.everywhere(serve);
     const keys = ['a', key as string, 'b'];
     const outcomes = await cluster.settle(kv.keyspace().getMany(keys));
@@ -132,7 +132,7 @@ describe('many operations of which some make no sense', () => {
 });
 
 describe('settleAll', () => {
-  it('runs a bounded number at once, and every one', async () => {
+  it('runs every operation, at most 64 at once', async () => {
     let [running, most] = [0, 0];
     const items = Array.from({ length: 300 }, (_, index) => index);
     const outcomes = await settleAll(items, (item) => async () => {
@@ -146,7 +146,7 @@ describe('settleAll', () => {
     expect(outcomes.map((it, index) => (it.ok ? it.result : index % 3 === 0 ? index : -1))).toEqual(items);
   });
 
-  it('reports a defect with its cause as the outcome of its operation', async () => {
+  it('turns an unexpected error into a DEFECT outcome with that error as its cause', async () => {
     const defect = new TypeError('a defect');
     const take = (item: number) => async (): Promise<number> => (item === 2 ? Promise.reject(defect) : item);
     const outcomes = await settleAll([1, 2, 3], take);

@@ -32,13 +32,13 @@ export function checkedOperation<Input>(operation: BatchOperation<Input>): Batch
   throw new KvError('INVALID_OPTION', "an operation must have the type 'get', 'set' or 'delete'");
 }
 
-/** Refuses text too, whose first two characters would become a key and a value. @throws KvError INVALID_KEYS */
+/** Also refuses a string, whose first two characters would become a key and a value. @throws KvError INVALID_KEYS */
 export function checkedPair<Pair>(pair: Pair): Pair {
   if (typeof pair === 'object' && Symbol.iterator in Object(pair)) return pair;
   throw wrongType('an entry must be a [key, value] pair', pair, 'INVALID_KEYS');
 }
 
-/** Higher: fills the connections of large clusters better. Lower: less memory in flight. */
+/** The operations of one batch that run at once. A higher value uses large clusters better, but keeps more memory in flight. */
 export const concurrency = 64;
 
 /**
@@ -65,14 +65,14 @@ export async function settleAll<Item, Result>(
 
 export type Many<Item> = Iterable<Item> | AsyncIterable<Item>;
 
-/** One of many writes. It has its own copy of what the caller gave: a generator may fill the same memory again. */
+/** One write of `writeAll`. It has its own copy of the arguments, because a generator may reuse its buffers. */
 interface CopiedWrite {
   readonly key: Key;
   /** Queues the write behind earlier writes to its key, and returns the function that runs it. */
   readonly take: () => () => Promise<WriteResult>;
 }
 
-/** @throws KvError SOME_FAILED, and what `items` throws */
+/** @throws KvError SOME_FAILED, and the errors of `items` */
 export async function writeAll<Item>(items: Many<Item>, copy: (item: Item) => CopiedWrite): Promise<WriteResult[]> {
   const keys: Key[] = [];
   const noted = (item: Item): CopiedWrite['take'] => {
@@ -90,7 +90,7 @@ function isAsync<Item>(items: Many<Item>): items is AsyncIterable<Item> {
   return Symbol.asyncIterator in Object(items) && !(Symbol.iterator in Object(items));
 }
 
-/** Not `Array.from`: it takes an object that is not iterable for an empty list. */
+/** Avoids `Array.from`, which treats an object that is not iterable as an empty list. */
 function copied<Item, Copy>(items: Iterable<Item>, copy: (item: Item) => Copy): Copy[] {
   if (!(Symbol.iterator in Object(items)))
     throw wrongType('the first argument must be iterable', items, 'INVALID_KEYS');
@@ -102,7 +102,7 @@ function copied<Item, Copy>(items: Iterable<Item>, copy: (item: Item) => Copy): 
 /**
  * Like {@link settleAll}, but reads an item only when it can start it. If `items` throws, the operations in flight
  * finish first.
- * @param keys those that `copy` has noted so far
+ * @param keys the keys that `copy` has recorded so far
  */
 async function settleStream<Item, Result>(
   items: AsyncIterable<Item>,

@@ -78,7 +78,7 @@ class Register {
 }
 
 describe('a write in a strong keyspace', () => {
-  it('is a change under a stamp of the client, and returns the version that the key has now', async () => {
+  it('is sent as a change with a stamp of the client, and returns the new version of the key', async () => {
     cluster.everywhere(reply({ outcome: 'applied', version: version(7) }));
     const result = await cluster.settle(locks.set('a', 'x'));
     expect(result).toMatchObject({ outcome: 'applied', certain: true, winner: undefined });
@@ -91,7 +91,7 @@ describe('a write in a strong keyspace', () => {
     expect(cluster.nodes.flatMap((node) => [...node.got('put'), ...node.got('delete')])).toEqual([]);
   });
 
-  it('is refused where it asks for what no strong keyspace does, and nothing is sent', async () => {
+  it('is refused with NOT_SUPPORTED if it is sloppy, and nothing is sent', async () => {
     const sloppy = { sloppy: true };
     const calls: (() => Promise<unknown>)[] = [
       () => locks.set('a', 'x', sloppy),
@@ -106,7 +106,7 @@ describe('a write in a strong keyspace', () => {
     expect([...changes(), ...cluster.nodes.flatMap((node) => node.got('get'))]).toEqual([]);
   });
 
-  it('carries its condition, and fails with CONFLICT that names what the key has, at once and for good', async () => {
+  it('sends its condition, and fails without a retry with a CONFLICT that has the current version', async () => {
     const text = formatVersion(version(5));
     cluster.everywhere(reply({ outcome: 'conflict', version: version(6) }));
     for (const call of [() => locks.set('a', 1, { ifMatch: text }), () => locks.delete('a', { ifMatch: text })]) {
@@ -127,7 +127,7 @@ describe('a write in a strong keyspace', () => {
     ]);
   });
 
-  it('is the same operation at the next node when the first does not answer', async () => {
+  it('keeps its operation id when it is retried after a silent node', async () => {
     const [first, ...others] = cluster.nodes as [FakeNode, ...FakeNode[]];
     first.behaviour = () => 'silence';
     for (const node of others) node.behaviour = reply({ outcome: 'applied' });
@@ -137,7 +137,7 @@ describe('a write in a strong keyspace', () => {
     expect(new Set(asked.map(({ operation }) => JSON.stringify(operation))).size).toBe(8);
   });
 
-  it('is unknown when no node remembers whether an earlier try was made', async () => {
+  it('fails with WRITE_UNKNOWN if the nodes have forgotten whether an earlier attempt was applied', async () => {
     let tries = 0;
     cluster.everywhere((message, node) => {
       tries += 1;
@@ -149,7 +149,7 @@ describe('a write in a strong keyspace', () => {
     expect(new Set(changes().map(({ operation }) => JSON.stringify(operation))).size).toBe(1);
   });
 
-  it('is unknown when no answer can be read, and says why', async () => {
+  it('fails with WRITE_UNKNOWN and the cause if no reply can be decoded', async () => {
     const current = { meta: Uint8Array.of(255), value: new Uint8Array(0) };
     cluster.everywhere(reply({ outcome: 'conflict', version: version(6), current }));
     const error = await cluster.failure(locks.set('a', 'x', { ifAbsent: true }));
@@ -158,7 +158,7 @@ describe('a write in a strong keyspace', () => {
     expect(changes()).toHaveLength(3);
   });
 
-  it('is stamped anew when its only try came too late to be told from one that was forgotten', async () => {
+  it('gets a new stamp if its only attempt is answered as forgotten', async () => {
     let tries = 0;
     cluster.everywhere((message, node) => {
       tries += 1;
@@ -171,7 +171,7 @@ describe('a write in a strong keyspace', () => {
     expect(second! > first!).toBe(true);
   });
 
-  it('is tried again where too few owners were up or too much waited, and says so in the end', async () => {
+  it('is retried after too-few-replicas or busy, and its final error names that reason', async () => {
     for (const [reason, code] of [
       ['too-few-replicas', 'TOO_FEW_REPLICAS'],
       ['busy', 'BUSY'],
@@ -185,7 +185,7 @@ describe('a write in a strong keyspace', () => {
     expect(changes().length).toBeGreaterThan(6);
   });
 
-  it('is rejected, and not sent again, if its node has used up the time and has done nothing', async () => {
+  it('is rejected without a retry if its node used up the time and applied nothing', async () => {
     cluster.everywhere(reply({ outcome: 'unavailable', reason: 'deadline', receipt: cluster.receipt(2, 0) }));
     for (const node of cluster.nodes) node.worksForMs = 63;
     const error = await cluster.failure(locks.set('a', 'x', { timeoutMs: 70 }));
@@ -193,14 +193,14 @@ describe('a write in a strong keyspace', () => {
     expect(changes()).toHaveLength(1);
   });
 
-  it('is sent again if its node gives up early and has done nothing', async () => {
+  it('is retried if its node gives up early and applied nothing', async () => {
     cluster.everywhere(reply({ outcome: 'unavailable', reason: 'deadline', receipt: cluster.receipt(2, 0) }));
     for (const node of cluster.nodes) node.worksForMs = 57;
     await cluster.failure(locks.set('a', 'x', { timeoutMs: 70 }));
     expect(changes()).toHaveLength(2);
   });
 
-  it('says so where no owner that is up has room on its disk', async () => {
+  it('fails with DISK_FULL if the disks of all live owners are full', async () => {
     const replicas = cluster.nodes.map(({ id }, index) => {
       const rest = index === 0 ? { answer: 'down' as const } : { answer: 'refused' as const, reason: 'DISK_FULL' };
       return { replica: id, role: 'primary' as const, ...rest };
@@ -214,7 +214,7 @@ describe('a write in a strong keyspace', () => {
     }
   });
 
-  it('and a read ask for no number of replicas, and are refused with one', async () => {
+  it('is refused with w or level, as is a read with r or level, and a plain read sends no r', async () => {
     await cluster.settle(locks.get('a'));
     expect(cluster.nodes.flatMap((node) => node.got('get')).map(({ r }) => r)).toEqual([undefined]);
     for (const call of [
@@ -232,7 +232,7 @@ describe('a write in a strong keyspace', () => {
 describe('an update', () => {
   const add = (current: unknown): number => (typeof current === 'number' ? current + 1 : 1);
 
-  it('stores what is made of the value that is there, or of none', async () => {
+  it('stores the result of its function for an absent key and for an existing value', async () => {
     const register = serveRegister();
     expect(await cluster.settle(locks.update('n', add))).toMatchObject({
       outcome: 'applied',
@@ -245,7 +245,7 @@ describe('an update', () => {
     expect(changes().map(({ condition }) => condition.type)).toEqual(['absent', 'version']);
   });
 
-  it('begins again with what another writer stored meanwhile, which the conflict returns', async () => {
+  it('retries with the value that the conflict returns, without another read', async () => {
     let others = 0;
     const register = serveRegister((own) => {
       others += 1;
@@ -258,7 +258,7 @@ describe('an update', () => {
     expect(cluster.nodes.flatMap((node) => node.got('get'))).toHaveLength(1);
   });
 
-  it('removes the value where it makes none of it, and does nothing where there is none either', async () => {
+  it('deletes the key for `remove`, and changes nothing if the function returns undefined for an absent key', async () => {
     const register = serveRegister();
     register.put('1');
     expect(await cluster.settle(locks.update('n', () => remove))).toMatchObject({ outcome: 'applied' });
@@ -270,7 +270,7 @@ describe('an update', () => {
     expect(changes().at(-1)?.condition).toEqual({ type: 'absent' });
   });
 
-  it('gives up at its deadline when others always come first, and changed nothing', async () => {
+  it('fails with TIMEOUT at its deadline if other writers always win', async () => {
     let others = 0;
     serveRegister((own) => own.put(`${(others += 1)}`));
     const began = cluster.ports.clock.monotonicMs();
@@ -283,7 +283,7 @@ describe('an update', () => {
     expect(others).toBeGreaterThan(3);
   });
 
-  it('ends with what its function throws, with its signal, and with a value that the schema refuses', async () => {
+  it('fails if its function throws, its signal aborts, or the schema refuses the result', async () => {
     const register = serveRegister();
     register.put('1');
     const broken = new Error('broken');
@@ -305,8 +305,8 @@ describe('an update', () => {
   });
 });
 
-describe('in an eventual keyspace', () => {
-  it('conditions and updates are refused, naming the mode', async () => {
+describe('conditions', () => {
+  it('are refused in an eventual keyspace, as are updates, with an error that names the mode', async () => {
     const values = kv.keyspace();
     const text = formatVersion(version(5));
     for (const [call, option] of [
@@ -323,7 +323,7 @@ describe('in an eventual keyspace', () => {
     }
   });
 
-  it('a condition that cannot be read is refused in a strong one', async () => {
+  it('are refused in a strong keyspace if they are malformed or contradictory', async () => {
     expect((await cluster.failure(locks.set('a', 1, { ifMatch: 'x' }))).code).toBe('INVALID_CONDITION');
     const both = locks.set('a', 1, { ifMatch: formatVersion(version(5)), ifAbsent: true });
     expect((await cluster.failure(both)).message).toContain('got both');

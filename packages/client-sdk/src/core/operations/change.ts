@@ -68,7 +68,7 @@ function toOf(value: KeyChange['value'], operation: Version): ChangeTo {
   return { type: 'put', ...plain(value), ...expiryOf(value, operation) };
 }
 
-/** A change has a time to live beside its deadline. Without one, the node would apply the keyspace's default. */
+/** A change with a deadline also needs a time to live. Otherwise the node would apply the keyspace's default. */
 function expiryOf({ deadline }: EncodedValue, { ms }: Version): { readonly ttlMs?: number } {
   return deadline === undefined ? {} : { ttlMs: Math.max(1, deadline - ms) };
 }
@@ -81,7 +81,7 @@ export function writtenBy(answer: ChangeAnswer, isDeletion: boolean): WriteResul
   return { outcome, version, winner: undefined, certain: true, receipt };
 }
 
-/** Returns for each decided change of a request the reply that it would have got alone. A failure is one reply. */
+/** Splits the reply to a shared request into one reply for each decided change. A failure stays a single reply. */
 export function changeRepliesIn(message: Message): Message[] {
   if (message.type !== 'ordered-changes-reply') return [message];
   if (message.outcome !== 'decided') return [{ ...message, type: 'change-reply' }];

@@ -1,4 +1,4 @@
-/** Decodes the entries of a page of a scan when they are asked for. */
+/** Decodes the entries of a scan page on demand. */
 import type { Version } from '@kv/quorum';
 import type { ScanReply } from '@kv/wire';
 import { toBase64url } from '../values/base64url.ts';
@@ -7,7 +7,7 @@ import type { EntryReader } from './entry-reader.ts';
 import type { FetchedPage } from './scan-walk.ts';
 import { describedEntry, type ScanBounds, type ScanEntry } from './scan.ts';
 
-/** @param clock hears of the version of each decoded entry */
+/** @param clock observes the version of each decoded entry */
 export function fetchedPage<Value>(
   { reply, hasSiblings }: { readonly reply: ScanReply; readonly hasSiblings: boolean },
   options: Pick<ScanBounds, 'values' | 'onUnreadable'>,

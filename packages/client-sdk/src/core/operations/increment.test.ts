@@ -32,7 +32,7 @@ async function connect(): Promise<void> {
 const version: Version = { ms: 1, counter: 0, actor: 'a'.repeat(32) };
 const receipt = () => cluster.receipt(2, 2);
 
-/** A number, behind all nodes; some answers are lost. */
+/** Serves one counter from all nodes. `answers` decides which attempts get a reply. */
 function serve(answers: (tries: number) => boolean = () => true): { count: number; readonly operations: Set<string> } {
   const counter = { count: 40, operations: new Set<string>() };
   let tries = 0;
@@ -92,21 +92,21 @@ describe('an increment', () => {
     expect(sent).toMatchObject([{ parts: [{ to: { by: -2, min: 38, max: 38 } }] }]);
   });
 
-  it('is made once though its first answer is lost', async () => {
+  it('is applied once even if its first answer is lost', async () => {
     await connect();
     const counter = serve((tries) => tries > 1);
     expect(await cluster.settle(counters.increment('visits', 2))).toBe(42);
     expect([counter.count, counter.operations.size]).toEqual([42, 1]);
   });
 
-  it('that is applied without a sum says so, and must not be repeated', async () => {
+  it('fails with the non-retryable SUM_UNKNOWN if the reply has no sum', async () => {
     await connect();
     cluster.everywhere(() => ({ type: 'change-reply', outcome: 'applied', version, receipt: receipt() }));
     const error = await cluster.failure(counters.increment('visits'));
     expect(error).toMatchObject({ code: 'SUM_UNKNOWN', outcome: 'applied', retryable: false });
   });
 
-  it('passes its time to live on', async () => {
+  it('sends its time to live, and refuses a negative one', async () => {
     await connect();
     serve();
     await cluster.settle(counters.increment('visits', 1, { ttlMs: 500 }));
@@ -115,7 +115,7 @@ describe('an increment', () => {
     expect((await cluster.failure(counters.increment('visits', 1, { ttlMs: -1 }))).code).toBe('INVALID_TTL');
   });
 
-  it('says what it cannot do, and that nothing was changed', async () => {
+  it('is rejected for a sum above max, for NaN, and in an eventual keyspace', async () => {
     await connect();
     serve();
     const reading = cluster.node(0).behaviour;

@@ -93,9 +93,9 @@ async function addChecked(call: KeyspaceCall, key: Uint8Array, addition: Additio
   return sum;
 }
 
-/** For a key whose value has changed since the refusal. */
+/** The cause to report if the real cause is unknown, for example because the value has changed since the refusal. */
 export const anyCause = 'could not take the increment';
-/** Nodes take no longer value for a number. */
+/** Nodes do not parse a longer value as a number. */
 const maxNumberBytes = 64;
 
 /** Returns the sum as a node computes it, or else the cause for which a node refuses the addition. */

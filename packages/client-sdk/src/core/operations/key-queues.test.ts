@@ -51,7 +51,7 @@ const serve: Behaviour = (message, node) => {
   return writeReply(cluster, 'applied')(message, node);
 };
 
-/** The first `count` attempts of the write with this label meet the fault. */
+/** Answers the first `count` attempts of the write with this label with `fault`. */
 function disturb(label: string, fault: Behaviour, count = 1): void {
   let left = count;
   cluster.everywhere((message, node) => {
@@ -111,7 +111,7 @@ describe('writes to a key of a strong keyspace', () => {
     }
   });
 
-  it('keep their order if those between them time out or are aborted', async () => {
+  it('keep their order if writes between them time out or are aborted', async () => {
     disturb('1', refuse('BUSY'), 3);
     const abort = new AbortController();
     const calls = [{}, { timeoutMs: 20 }, { signal: abort.signal }, {}].map((options, n) =>
@@ -122,7 +122,7 @@ describe('writes to a key of a strong keyspace', () => {
     expect(applied).toEqual(['1', '4']);
   });
 
-  it('go on after an unknown outcome', async () => {
+  it('continue after a write with an unknown outcome', async () => {
     disturb('1', () => 'silence', Infinity);
     expect(await outcomes([strong.set('k', 1, { timeoutMs: 200 }), strong.set('k', 2)])).toEqual([
       'WRITE_UNKNOWN unknown',
@@ -161,11 +161,14 @@ describe('writes to a key of a strong keyspace', () => {
     },
   );
 
-  it.each([{}, { timeoutMs: 80 }])('pass an update with the options %o that waits for them', async (options) => {
-    const first = strong.update('k', () => strong.set('k', 1).then(() => 2), options);
-    await all([first, strong.update('k', () => 3)]);
-    expect(applied).toEqual(['1', '2', '3']);
-  });
+  it.each([{}, { timeoutMs: 80 }])(
+    'overtake an update with the options %o whose function awaits them',
+    async (options) => {
+      const first = strong.update('k', () => strong.set('k', 1).then(() => 2), options);
+      await all([first, strong.update('k', () => 3)]);
+      expect(applied).toEqual(['1', '2', '3']);
+    },
+  );
 
   it.each<[string, (n: number) => Promise<unknown>]>([
     ['increments', (n) => strong.increment('k', n)],
@@ -207,12 +210,12 @@ describe('a backlog of unconditional writes', () => {
     expect(applied.at(-1)).toBe('2999');
   });
 
-  it('never skips the write that another call depends on', async () => {
+  it('never skips the write before an increment', async () => {
     await all<unknown>(times(41, (n) => (n === 20 ? strong.increment('k') : strong.set('k', n))));
     expect(applied).toEqual(['0', '19', '+1', '40']);
   });
 
-  it('ends with the write before the last if the last is rejected', async () => {
+  it('falls back to the second-last write if the last write is rejected', async () => {
     disturb('19', refuse('INVALID_TTL'));
     expect(await outcomes(times(20, (n) => strong.set('k', n)))).toEqual([
       ...times(19, () => 'ok'),
@@ -221,14 +224,14 @@ describe('a backlog of unconditional writes', () => {
     expect(applied).toEqual(['0', '18']);
   });
 
-  it('sends a value that may be too large for the nodes', async () => {
+  it('does not skip a large value, which the nodes may refuse', async () => {
     const large = 'x'.repeat(5000);
     disturb(large, refuse('VALUE_TOO_LARGE'), Infinity);
     const results = await outcomes(times(30, (n) => kv.keyspace('strong').set('k', n === 3 ? large : n)));
     expect(results).toEqual(times(30, (n) => (n === 3 ? 'VALUE_TOO_LARGE rejected' : 'ok')));
   });
 
-  it('reports a write without permission as forbidden', async () => {
+  it('does not skip a forbidden delete, and reports FORBIDDEN', async () => {
     disturb('delete', refuse('FORBIDDEN'), Infinity);
     const results = await outcomes(times(30, (n) => (n === 3 ? strong.delete('k') : strong.set('k', n))));
     expect(results).toEqual(times(30, (n) => (n === 3 ? 'FORBIDDEN rejected' : 'ok')));
@@ -246,14 +249,17 @@ describe('writes to a key of an eventual keyspace', () => {
     },
   );
 
-  it.each([{ w: 1 }, { sloppy: true }])('reach their own quorum if a later one has passed with %o', async (weaker) => {
-    disturb('1', refuse('STAMP_TOO_FAR_AHEAD'));
-    await all([eventual.set('k', 1, { sloppy: false }), eventual.set('k', 2, { sloppy: false, ...weaker })]);
-    const sent = cluster.nodes.flatMap(({ received }) => received).filter(({ message }) => labelIn(message) === '1');
-    expect([sent.length, applied]).toEqual([2, ['2']]);
-  });
+  it.each([{ w: 1 }, { sloppy: true }])(
+    'reach their own quorum if a later write with %o has overtaken them',
+    async (weaker) => {
+      disturb('1', refuse('STAMP_TOO_FAR_AHEAD'));
+      await all([eventual.set('k', 1, { sloppy: false }), eventual.set('k', 2, { sloppy: false, ...weaker })]);
+      const sent = cluster.nodes.flatMap(({ received }) => received).filter(({ message }) => labelIn(message) === '1');
+      expect([sent.length, applied]).toEqual([2, ['2']]);
+    },
+  );
 
-  it('report versions in call order if the last passes one in flight and one that needs a new stamp', async () => {
+  it('report versions in call order if the last write overtakes a write in flight and a write that needs a new stamp', async () => {
     let silences = 1;
     cluster.everywhere((message, node) => {
       if (labelIn(message) === '0') return refuse('STAMP_TOO_FAR_AHEAD')(message, node);
@@ -301,7 +307,7 @@ describe('queued calls', () => {
     expect(new Set(await outcomes(calls))).toEqual(new Set(['UNREACHABLE rejected']));
   });
 
-  it('do not blame idle nodes for the slow function of an update', async () => {
+  it('blame earlier calls, not idle nodes, for a timeout behind a slow update', async () => {
     const first = strong.update('k', () => new Promise<number>((done) => cluster.time.set(4000, () => done(1))));
     const second = strong.update('k', () => 2, { timeoutMs: 3000 });
     expect(await outcomes([first, second])).toEqual(['ok', 'TIMEOUT rejected']);

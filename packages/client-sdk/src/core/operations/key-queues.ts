@@ -35,7 +35,9 @@ export interface OrderTerms {
   readonly bytes?: number | undefined;
   /** Set for a blind write. It is skipped only after one of its kind has succeeded, because nodes may refuse that kind. */
   readonly blindKind?: string | undefined;
-  /** Where the last write wins: equal for writes that need the same replicas. Only such a write can succeed in place of another. */
+  /**
+   * In last-write-wins keyspaces: equal for writes that need the same replicas. A write can supersede only writes with the same value here.
+   */
   readonly quorum?: string | undefined;
   /** Equal for writes that a node would refuse with the same conflict. */
   readonly condition?: string | undefined;
@@ -53,14 +55,14 @@ interface KeyQueue {
   readonly name: string;
   first?: Place | undefined;
   last?: Place | undefined;
-  /** The calls and shared requests that run. */
+  /** The number of running calls and shared requests. */
   running: number;
   /** The actor of the latest timestamp. The client's clock changes its actor when it is set back. */
   actor?: string;
   succeededKinds?: Set<string>;
   /** Set while writes to the key fail because it is unavailable, in monotonic milliseconds. */
   failingSince?: number | undefined;
-  /** True from a write that the owners left undecided until they answer one. */
+  /** Set when the owners leave a write undecided, and cleared when they answer a write. */
   needsProbe?: boolean;
   /** Aborted when no call waits for the key any more. */
   awaited?: AbortController;
@@ -127,13 +129,13 @@ export class Ticket {
   /** Set while the call is ready, and waits for earlier ones. */
   #wait: QueueWait | undefined;
   #isRunning = false;
-  /** Set once the write has left its wait for a shared request. */
+  /** Set once the write has stopped waiting and joined a shared request. */
   #shared: SharedChange | undefined;
-  /** Where the last write wins: the latest version of this write. */
+  /** In last-write-wins keyspaces: the latest version of this write. */
   #version: Version | undefined;
-  /** Set if a later write may have been applied. The version of this one must not be higher. */
+  /** An upper bound for the version of this write. It is set if a later write may have been applied. */
   #ceiling: Version | undefined;
-  /** Set once a later write has been applied. This write must not start now, and has this result. */
+  /** The result of this write once a later write has been applied. This write must then not start. */
   #superseded: WriteResult | undefined;
 
   constructor(queues: KeyQueues, keyspace: string, keys: readonly Uint8Array[]) {
@@ -168,9 +170,9 @@ export class Ticket {
   }
 
   /**
-   * Where the last write wins: returns the version for a write, given the client's next stamp. Returns undefined if it
-   * may be out of order with those of the other running writes: it is the write's second, or the clock was set back. The
-   * write must then {@link runAgain}.
+   * In last-write-wins keyspaces: returns the version for a write, given the client's next stamp. Returns undefined if the version could be
+   * out of order with the other running writes, because this write already had a version or the clock was set back. The write must then
+   * {@link runAgain}.
    */
   claimVersion(stamp: Version): Version | undefined {
     const { queue } = this.#places[0] as Place;
@@ -237,7 +239,7 @@ export class Ticket {
     const started = new Promise<unknown>((resolve, reject) => {
       const over = (error?: KvError): void => {
         this.#wait = undefined;
-        // In an outage, a write that cannot be a probe needs as much time as any write may ask for.
+        // In an outage, a write that cannot act as a probe must have the maximum reserve of time left.
         const isInOutage = !this.#shared && this.#places.some(({ queue }) => queue.needsProbe);
         const usualMs = isInOutage ? Infinity : sendQueue.writeMs;
         const hasTime = call.resume(ports.clock.monotonicMs(), bytes === undefined ? 0 : usualMs);
@@ -343,7 +345,7 @@ export class Ticket {
   }
 
   /**
-   * Where the last write wins, this write may have passed earlier ones. They must not replace it now.
+   * In last-write-wins keyspaces, this write may have overtaken earlier writes. They must not replace it now.
    * @param result undefined if its outcome is unknown
    */
   #endBlindWrite(result: WriteResult | undefined): void {
@@ -368,7 +370,7 @@ export class Ticket {
   }
 }
 
-/** A timeout has a receipt if a node has waited for the owners in vain. */
+/** A timeout has a receipt if a node gave up waiting for the owners. */
 function wasUndecided({ code, receipt }: KvError): boolean {
   return code === 'WRITE_UNKNOWN' || (code === 'TIMEOUT' && receipt !== undefined);
 }

@@ -34,13 +34,13 @@ import { eventualGroups, groupOfAddition, groupOfPart, kindOf } from './write-or
 import { WriteRequest } from './write-request.ts';
 
 /**
- * The time for which a replica may normally lack a write. Higher: more such writes win over a rewritten older value.
- * But replicas that have purged tombstones refuse stamps that are an hour old.
+ * The time for which a replica may normally lack a write. With a higher value, more such writes win over a rewritten older value. The limit
+ * is that replicas with purged tombstones refuse stamps that are an hour old.
  */
 const maxReplicaLagMs = 15 * 60_000;
 /**
- * How long later writes to a key wait for the function of an update, which may itself wait for one of them. Higher:
- * slower functions keep the call order. Lower: such a deadlock ends sooner.
+ * How long later writes to a key wait for the function of an update, which may itself await one of them. A higher value keeps the call
+ * order for slower functions. A lower value ends such a deadlock sooner.
  */
 const maxFunctionMs = 2000;
 /** Ends a request whose new timestamp would break the call order. The caller never sees it. */
@@ -66,7 +66,7 @@ export class KeyspaceCall {
   ticket: Ticket | undefined;
   readonly #dependencies: KeyspaceCallDependencies;
   readonly #callContext: CallContext;
-  /** The id of the keyspace in which the call began. What it has read there must not be written to another one. */
+  /** The id of the keyspace in which the call began. Data that the call read there must not be written to a replacement keyspace. */
   #keyspaceId: number | undefined;
 
   constructor(dependencies: KeyspaceCallDependencies, keyspace: string, callContext: CallContext) {
@@ -138,12 +138,12 @@ export class KeyspaceCall {
     return this.#read(message, judgeScan, route);
   }
 
-  /** The deadline of a value that is written now; Infinity for a time to live of 0, and NaN if the nodes tell no time. */
+  /** Returns the deadline of a value that is written now: Infinity for a time to live of 0, and NaN if the time of the nodes is unknown. */
   deadlineAfter(ttlMs: number): number {
     return ttlMs === 0 ? Infinity : (this.#dependencies.clock.deadlineAfter(ttlMs) ?? NaN);
   }
 
-  /** The expiry that the caller has asked for, if any. A deadline counts by the nodes' clock. @throws KvError INVALID_TTL */
+  /** Returns the expiry that the caller asked for, if any. The deadline is on the nodes' clock. @throws KvError INVALID_TTL */
   expiryIn(options: ExpiryOptions): Pick<EncodedValue, 'ttlMs' | 'deadline'> | undefined {
     const expiresAt = expiresAtMs(options);
     if (expiresAt !== undefined) return { deadline: this.#deadlineAt(expiresAt) };
@@ -181,7 +181,7 @@ export class KeyspaceCall {
     return this.inOrder({ groups, bytes: request.bytes, change: request }, () => this.#run(request));
   }
 
-  /** In a strong keyspace. @throws KvError */
+  /** Applies an atomic change in a strong keyspace. @throws KvError */
   async changeAtomically(parts: readonly NamedPart[]): Promise<AtomicResult> {
     const route = this.#atomicRoute(parts.map(({ key }) => key));
     const timed = parts.map((part) => {
@@ -195,7 +195,7 @@ export class KeyspaceCall {
     return answer;
   }
 
-  /** In a strong keyspace. @throws KvError */
+  /** Reads several keys of a strong keyspace as of one moment. @throws KvError */
   readAtomically(keys: readonly Uint8Array[]): Promise<ReadAnswer[]> {
     return this.#read({ type: 'atomic-read', keys }, judgeAtomicRead, this.#atomicRoute(keys));
   }
@@ -206,7 +206,7 @@ export class KeyspaceCall {
     throw new KvError('NOT_SUPPORTED', needsStrongKeyspace('an atomic change or read', this.keyspace));
   }
 
-  /** In a strong keyspace. @throws KvError */
+  /** Runs a read-modify-write in a strong keyspace. @throws KvError */
   async update(job: UpdateJob<CurrentValue>): Promise<UpdateResult> {
     const route = this.#route(job.key, { name: 'w' }, job.options);
     if (route.mode !== 'strong') {
@@ -218,7 +218,7 @@ export class KeyspaceCall {
     return this.#updateInOrder(job, (timed) => update(this, ports, this.#callContext, timed));
   }
 
-  /** In a keyspace with siblings. @throws KvError */
+  /** Runs a read-modify-write in a keyspace with siblings. @throws KvError */
   updateSiblings(job: UpdateJob<SiblingsAnswer>): Promise<UpdateResult> {
     refuseCondition(this.keyspace, job.options);
     if (job.options.context !== undefined) {
@@ -301,7 +301,7 @@ export class KeyspaceCall {
     );
   }
 
-  /** Where the last write wins, the writes to a key run together as long as their timestamps follow the call order. */
+  /** In last-write-wins keyspaces, the writes to a key run together as long as their timestamps follow the call order. */
   #stampInOrder(ticket: Ticket, route: Route, write: VersionedWrite): Promise<WriteResult> {
     const { clock } = this.#dependencies;
     const stamp = (): Version => {
@@ -328,7 +328,7 @@ export class KeyspaceCall {
       return { contentType, bytes, deadline, ttlMs };
     }
     const shifted = this.#deadlineAt(expiresAt);
-    // The messages have a time to live beside a deadline.
+    // A message with a deadline also needs a time to live.
     const ttlMs = Math.max(1, shifted - this.#dependencies.clock.stamp().ms);
     return { contentType, bytes, deadline: shifted, ttlMs };
   }

@@ -6,7 +6,7 @@ import type { Keyspace } from '../index.ts';
 const key = Uint8Array.of(0x6b);
 
 let cluster: FakeCluster;
-/** The states of the next replies, one for each. */
+/** The states for the next replies, one state per reply. */
 let script: KeyState[];
 let stalled: boolean;
 let seen: unknown[];
@@ -44,13 +44,16 @@ async function watch(kind: 'watch' | 'changes', readLevel: 'quorum' | 'local-one
   await cluster.time.pass(5000);
 }
 
-it.each(['watch', 'changes'] as const)('%s drops the older states of another data centre', async (kind) => {
-  script = [2, 1, 3].map(stateAt);
-  await watch(kind, 'local-one');
-  expect(seen).toEqual([2, 3]);
-});
+it.each(['watch', 'changes'] as const)(
+  '%s drops states that are older than the last one at a local read level',
+  async (kind) => {
+    script = [2, 1, 3].map(stateAt);
+    await watch(kind, 'local-one');
+    expect(seen).toEqual([2, 3]);
+  },
+);
 
-it('a watch of a key believes that it was purged only after a long time without contact', {
+it('a watch accepts that a key was purged only after a long time without contact', {
   tags: 'thorough',
 }, async () => {
   script = [stateAt(2), { key, values: [] }];
@@ -64,7 +67,7 @@ it('a watch of a key believes that it was purged only after a long time without 
   expect(seen).toEqual([2, true, false, undefined]);
 });
 
-it.each(['watch', 'changes'] as const)('%s says when it stalls and when it goes on', async (kind) => {
+it.each(['watch', 'changes'] as const)('%s calls onStalled when it stalls and when it resumes', async (kind) => {
   await watch(kind, 'quorum');
   for (stalled of [true, false]) await cluster.time.pass(5000);
   expect(seen).toEqual([true, false]);

@@ -16,14 +16,14 @@ beforeEach(async () => {
 
 const keyOf = (message: Message): string => ('key' in message ? new TextDecoder().decode(message.key) : '');
 
-/** For keys that begin with `bad`, and for others. */
+/** Uses `bad` for keys that begin with "bad", and `good` for all other keys. */
 const unless =
   (bad: Behaviour, good: Behaviour): Behaviour =>
   (message, node) =>
     (keyOf(message).startsWith('bad') ? bad : good)(message, node);
 
 describe('setMany and deleteMany', () => {
-  it('give the results, in order, of pairs, of a Map and of the entries of an object', async () => {
+  it('accept pairs, a Map or Object.entries, and return one result per entry', async () => {
     cluster.everywhere(writeReply(cluster, 'applied'));
     const map = new Map([
       ['a', 1],
@@ -39,7 +39,7 @@ describe('setMany and deleteMany', () => {
     expect(await cluster.settle(values.deleteMany(map.keys()))).toHaveLength(2);
   });
 
-  it('fail once all have ended where some did, and say which', async () => {
+  it('fail with SOME_FAILED after all writes have ended, and name the failed key', async () => {
     cluster.everywhere(unless(refuse('INVALID_QUORUM'), writeReply(cluster, 'applied')));
     const error = await cluster.failure(values.setMany(['a', 'bad', 'b'].map((key) => [key, 1] as const)));
     expect(error).toMatchObject({ code: 'SOME_FAILED', outcome: 'unknown', key: 'bad', retryable: false });
@@ -48,20 +48,20 @@ describe('setMany and deleteMany', () => {
     expect((await cluster.failure(values.deleteMany(['bad']))).outcome).toBe('rejected');
   });
 
-  it('refuse what is no list, such as an object or a promise', async () => {
+  it('refuse an argument that is not iterable, such as a plain object or a promise', async () => {
     for (const wrong of [{ a: 1 }, Promise.resolve([])]) {
       await expect(values.setMany(wrong as never)).rejects.toMatchObject({ code: 'INVALID_KEYS' });
       await expect(values.deleteMany(wrong as never)).rejects.toMatchObject({ code: 'INVALID_KEYS' });
     }
   });
 
-  it('take no single key for a list of its characters', async () => {
+  it('do not treat a string as a list of one-character keys', async () => {
     expect((await cluster.failure(values.deleteMany('user:1'))).code).toBe('KEY_INVALID');
     expect(cluster.nodes.flatMap((node) => node.got('delete'))).toEqual([]);
   });
 });
 
-it('setMany refuses an entry by its key although a schema refuses the value later', async () => {
+it('setMany reports an invalid key even if an async schema also refuses the value', async () => {
   const validate = async () => ({ issues: [{ message: 'no' }] });
   const schema: StandardSchema = { '~standard': { version: 1, vendor: 'test', validate } };
   const kv = await cluster.connect();
@@ -70,14 +70,14 @@ it('setMany refuses an entry by its key although a schema refuses the value late
 });
 
 describe('getMany with values', () => {
-  it('gives values, undefined where there is none', async () => {
+  it('returns the values, and undefined for absent keys', async () => {
     const absent: Behaviour = () => ({ type: 'get-reply', found: 'absent', receipt: cluster.receipt(2, 2) });
     const seven = found(cluster, 'application/json', new TextEncoder().encode('7'));
     cluster.everywhere(unless(absent, seven));
     expect(await cluster.settle(values.getMany(['a', 'bad', 'b'], { values: true }))).toEqual([7, undefined, 7]);
   });
 
-  it('fails where one cannot be read, with the values of the others', async () => {
+  it('fails with SOME_FAILED if one read fails, and has the outcomes of all reads', async () => {
     cluster.everywhere(unless(refuse('INVALID_QUORUM'), found(cluster, 'text/plain', new TextEncoder().encode('x'))));
     const error = await cluster.failure(values.getMany(['a', 'bad'], { values: true }));
     expect(error).toMatchObject({ code: 'SOME_FAILED', outcome: undefined, outcomes: [{ ok: true }, { ok: false }] });

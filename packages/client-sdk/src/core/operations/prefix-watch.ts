@@ -1,4 +1,4 @@
-/** Watches of a prefix. The client polls only when its consumer has taken all changes of the last reply. */
+/** Watches all keys with a prefix. The client polls only when its consumer has taken all changes of the last reply. */
 import { formatVersion } from '@kv/quorum';
 import { ChangesFollower, type ChangesReply, type KeyState, type Message } from '@kv/wire';
 import { nameOfBytes, NewestStates } from '@kv/wire/internal';
@@ -77,7 +77,7 @@ export async function* changesOf<Value>(
       if (signal?.aborted === true) throw abortError({ signal });
       if (state.version !== undefined) observed(state.version);
       follower.deliver(state);
-      // Only the last change of a reply may pass the others.
+      // Only the last change of a reply may carry the reply's final cursor, which skips all the other changes.
       if (state === last) follower.end(reply, nowMs());
       // Only a purge leaves a key without a version after a journal has named it.
       if (readsLocally && !newest.admits(nameOfBytes(state.key), state, true)) continue;

@@ -6,7 +6,7 @@ import { atCaller } from '../values/errors.ts';
 import { wrongType } from '../values/option-names.ts';
 import type { ScanEntry, ScanOptions, ScanPage } from './scan.ts';
 
-/** Enough for a reader that wants a few keys, and little to waste. */
+/** The size of the first page: enough for a reader that wants a few keys, and small enough to waste little. */
 const firstPageEntries = 100;
 /** A reader that finishes one page usually wants all pages. */
 const laterPageEntries = 1024;
@@ -41,7 +41,7 @@ async function* piecesOf<Value>(
         ? undefined
         : fetch(Math.min(pageSize ?? (has > 0 ? laterPageEntries : firstPageEntries), left - has), cursor);
     const ahead = found > 0 ? ask(found + count) : undefined;
-    // A reader who continues gets the error.
+    // Avoids an unhandled rejection. A reader that continues to this page still gets the error.
     ahead?.catch(() => undefined);
     for (let at = 0; at < count; at += entriesAtOnce) {
       const entries = await page.entries(at, at + entriesAtOnce);
@@ -56,7 +56,7 @@ export class ScanWalk<Value> implements AsyncGenerator<ScanEntry<Value>, void, u
   readonly #pieces: AsyncGenerator<Entries<Value>, void, undefined>;
   #entries: Entries<Value> = [];
   #at = 0;
-  /** Settles when the earlier calls have. While it is set, `next` must queue behind it. */
+  /** Settles when all earlier calls have settled. While it is set, `next` must queue behind it. */
   #before: Promise<unknown> | undefined;
 
   /** @param fetch fetches a page of at most `limit` entries */
@@ -122,7 +122,7 @@ export class ScanWalk<Value> implements AsyncGenerator<ScanEntry<Value>, void, u
   }
 }
 
-/** Accepts what `URLSearchParams.get` returns: text, or null for the default. */
+/** Converts a count, also in the forms that `URLSearchParams.get` returns: text, or null for the default. */
 function countOf(given: unknown): number | undefined {
   if (given === undefined || given === null) return undefined;
   if (typeof given === 'number' || typeof given === 'string') return Number(given);

@@ -27,7 +27,7 @@ function entry(key: string | Uint8Array, value: string | undefined, contentType 
   return { key: encodeKey(key), meta, ...(value !== undefined && { value: bytesOf(value) }) };
 }
 
-/** Of a number the next one. */
+/** A schema that adds 1 to a number. */
 const oneMore: StandardSchema<number> = {
   '~standard': {
     version: 1,
@@ -36,7 +36,7 @@ const oneMore: StandardSchema<number> = {
   },
 };
 
-/** Keys `0` to `count - 1` in pages as they are asked for, an empty one in front of each. */
+/** Serves the keys `0` to `count - 1` in pages of the requested size, with an empty page before each page. */
 function pagesOf(count: number): Behaviour {
   return (message): Message | 'silence' => {
     if (message.type !== 'scan') return 'silence';
@@ -52,7 +52,7 @@ function pagesOf(count: number): Behaviour {
   };
 }
 
-/** The fake nodes read digits; a client checks a cursor before it sends it, so they are wrapped where it does. */
+/** The fake nodes use plain digits as cursors. `wrapped` turns them into cursors that the client accepts. */
 const cursorAt = (at: number): Uint8Array => bytesOf(String(at));
 
 describe('a value that cannot be read', () => {
@@ -67,7 +67,7 @@ describe('a value that cannot be read', () => {
     expect(error.message).toContain('key "b"');
   });
 
-  it('is left out, and the scan goes on, with onUnreadable', async () => {
+  it('is skipped and passed to onUnreadable if that option is set', async () => {
     const unreadable: unknown[] = [];
     const options = { onUnreadable: ({ key }: KvError) => unreadable.push(key) };
     const { entries } = await cluster.settle(kv.keyspace().scanPage(options));
@@ -77,7 +77,7 @@ describe('a value that cannot be read', () => {
 });
 
 describe('a page', () => {
-  it('is asked of who owns where it begins, with bounds as bytes, and gives entries with a cursor as text', async () => {
+  it('is requested from the owner of its first partition with bounds as bytes, and returns entries and a text cursor', async () => {
     const next = encodeScanCursor({ keyspaceId: 1, filter: 2, partition: 5, after: bytesOf('k') });
     cluster.everywhere(() => ({
       type: 'scan-reply',
@@ -111,7 +111,7 @@ describe('a page', () => {
     });
   });
 
-  it('gives keys that are not text as bytes, and no values where none were wanted', async () => {
+  it('returns non-UTF-8 keys as bytes, and no values with values: false', async () => {
     cluster.everywhere(() => ({
       type: 'scan-reply',
       entries: [entry('é', undefined), entry(Uint8Array.of(0xff), undefined)],
@@ -137,7 +137,7 @@ describe('a page', () => {
     await expect(cluster.settle(numbers.scanPage())).rejects.toMatchObject({ code: 'SCHEMA' });
   });
 
-  it('is tried at another node where one fails, and fails with what the last one said', async () => {
+  it('is retried at another node if one node fails, and fails as retryable if all nodes fail', async () => {
     const receipt = cluster.receipt(2, 1);
     const [first, ...others] = cluster.nodes;
     first!.behaviour = () => ({ type: 'read-failed', outcome: 'unavailable', receipt });
@@ -147,7 +147,7 @@ describe('a page', () => {
     await expect(cluster.settle(kv.keyspace().scanPage({ timeoutMs: 500 }))).rejects.toMatchObject({ retryable: true });
   });
 
-  it('that cannot be is refused before it is sent, or by the first node', async () => {
+  it('with invalid options is refused before it is sent, or by the first node without a retry', async () => {
     const page = (options: object) => cluster.settle(kv.keyspace().scanPage(options));
     const good = Buffer.from(
       encodeScanCursor({ keyspaceId: 1, filter: scanFilter({ prefix: bytesOf('') }), partition: 1 }),
@@ -172,7 +172,7 @@ describe('a page', () => {
 });
 
 describe('a scan', () => {
-  /** Cursors that a client takes for real, around the fake nodes' digits. */
+  /** Wraps the digits of the fake nodes in cursors that the client accepts as valid. */
   const wrapped =
     (behaviour: Behaviour): Behaviour =>
     (message, node) => {
@@ -203,7 +203,7 @@ describe('a scan', () => {
     expect(await collect({ pageSize: 3 })).toEqual(Array.from({ length: 7 }, (_, n) => `${n}=v${n}`));
   });
 
-  it('ends at its limit without asking for more than that, and when the loop is left', async () => {
+  it('requests no more entries than its limit, and stops fetching when the loop is left', async () => {
     cluster.everywhere(wrapped(pagesOf(50)));
     expect(await collect({ pageSize: 3, limit: 4 })).toHaveLength(4);
     expect(asked().map(({ limit }) => limit)).toEqual([3, 3, 1, 1]);
@@ -214,17 +214,17 @@ describe('a scan', () => {
     expect(asked().length - before).toBe(2);
   });
 
-  it('is refused with a limit that is no number, and does not seem empty', async () => {
+  it('with a limit of NaN fails with INVALID_LIMIT instead of returning nothing', async () => {
     await expect(collect({ limit: Number.NaN })).rejects.toMatchObject({ code: 'INVALID_LIMIT' });
   });
 });
 
-describe('a scan that is read on', () => {
+describe('a scan over several pages', () => {
   const next = (at: number): Uint8Array =>
     encodeScanCursor({ keyspaceId: 1, filter: 0, partition: 0, after: bytesOf(String(at)) });
   const limits = (): number[] => asked().map(({ limit }) => limit);
 
-  it('fetches more at once from the second page on, each while the one before is read', async () => {
+  it('requests larger pages from the second page on, and prefetches the next page', async () => {
     cluster.everywhere(() => ({ type: 'scan-reply', entries: [entry('a', 'x'), entry('b', 'x')], cursor: next(1) }));
     const scan = kv.keyspace().scan();
     await cluster.settle(scan.next());
@@ -237,7 +237,7 @@ describe('a scan that is read on', () => {
     expect(await cluster.settle(scan.next())).toEqual({ done: true, value: undefined });
   });
 
-  it('answers calls that do not wait for one another in their order, and ends with an error once', async () => {
+  it('answers concurrent next() calls in order, and throws its error only once', async () => {
     let pages = 0;
     cluster.everywhere(() => {
       pages += 1;
@@ -258,7 +258,7 @@ describe('a scan that is read on', () => {
 });
 
 describe('cursors and keys as text', () => {
-  it('come back as they were, cursors in base64url as everybody writes it', () => {
+  it('survive a round trip, and cursors are standard base64url', () => {
     fc.assert(
       fc.property(fc.uint8Array({ minLength: 1, maxLength: 60 }), (bytes) => {
         expect(toBase64url(bytes)).toBe(Buffer.from(bytes).toString('base64url'));

@@ -9,7 +9,7 @@ import { checkOptions, optionNames, wrongNumber } from '../values/option-names.t
 import type { ReadOptions } from '../values/options.ts';
 import type { Sibling } from '../values/siblings.ts';
 
-/** Which keys a scan looks for, in byte order. */
+/** Selects the keys of a scan. Keys are compared in byte order. */
 export interface ScanBounds {
   /** Only keys with this prefix. If it contains a hash tag, as in `{user:1}/`, the scan reads only one partition. */
   readonly prefix?: Key | undefined;
@@ -33,7 +33,7 @@ export interface ScanBounds {
 export interface ScanOptions extends ScanBounds, ReadOptions {
   /** The maximum number of entries over all pages. Default: no limit. */
   readonly limit?: number | undefined;
-  /** Entries that are fetched at once, at most 1024. Default: 100, and 1024 from the second page on. */
+  /** The number of entries per page, at most 1024. Default: 100, and 1024 from the second page on. */
   readonly pageSize?: number | undefined;
   /**
    * The cursor of a page with the same prefix, range and order. The scan continues after that page, and refuses any other
@@ -47,7 +47,10 @@ export interface PageOptions extends ScanBounds, ReadOptions {
   readonly limit?: number | undefined;
   /** The maximum number of entries if there is no `limit`, so that one object of options serves `scan` too. */
   readonly pageSize?: number | undefined;
-  /** The cursor of the previous page, which must have the same prefix, range and order. Default, also for null and empty text: from the beginning. */
+  /**
+   * The cursor of the previous page, which must have the same prefix, range and order. Default, also for null and empty text: from the
+   * beginning.
+   */
   readonly cursor?: string | null | undefined;
 }
 
@@ -119,14 +122,14 @@ export function scanMessage({
   };
 }
 
-/** The same text as over HTTP. @throws KvError INVALID_CURSOR */
+/** Decodes a cursor, which has the same text as in the HTTP API. @throws KvError INVALID_CURSOR */
 export function decodeCursor(text: string, maxBytes: number = Infinity): Uint8Array {
   const bytes = typeof text === 'string' ? fromBase64url(text) : undefined;
   if (bytes !== undefined && bytes.length > 0 && bytes.length <= maxBytes) return bytes;
   throw new KvError('INVALID_CURSOR', 'pass the cursor unchanged');
 }
 
-/** A node says only which part of a cursor it could not use. */
+/** Adds advice to an INVALID_CURSOR error, because a node says only which part of the cursor it could not use. */
 export function withCursorAdvice(error: unknown): never {
   if (!(error instanceof KvError) || error.code !== 'INVALID_CURSOR') throw error;
   const rule = 'cursor must come unchanged from a page with the same keyspace, prefix, range and order';

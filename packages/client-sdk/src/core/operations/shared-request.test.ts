@@ -18,7 +18,7 @@ let strong: Keyspace;
 let applied: string[];
 /** The writes of each request that has reached a node. */
 let requests: string[][];
-/** The key's memory of operations. */
+/** The decisions that the key remembers, by operation id. */
 let decided: Map<string, ChangeDecision>;
 
 const times = <Item>(count: number, make: (n: number) => Item): Item[] =>
@@ -34,7 +34,7 @@ function labelOf({ to }: OrderedChange): string {
   return to.type === 'add' ? `+${to.by}` : to.type;
 }
 
-/** A sum is the number of writes so far. No condition holds. */
+/** Fails every conditional change. The sum of an applied change is the number of writes so far. */
 function decide(change: OrderedChange): ChangeDecision {
   const id = formatVersion(change.operation);
   if (change.condition.type !== 'none') return { outcome: 'conflict' };
@@ -50,7 +50,7 @@ const serve: Behaviour = (message) => {
 };
 const loseReply: Behaviour = (...request) => (serve(...request), 'break');
 
-/** The requests that contain the write with this label meet these faults, one each. */
+/** Answers the requests that contain the write with this label with these faults, one fault per request. */
 function disturb(label: string, ...faults: Behaviour[]): void {
   cluster.everywhere((message, node) => {
     const labels = changesIn(message).map(labelOf);
@@ -64,7 +64,7 @@ function outcomes(calls: readonly Promise<unknown>[]): Promise<string[]> {
   return cluster.settle(Promise.all(calls.map((call) => call.then(() => 'ok', failed))));
 }
 
-/** Increments with different bounds, which must keep their order. */
+/** An increment whose bounds differ from those of other amounts, so that such increments must keep their order. */
 const charge = (by: number, options = {}) => strong.increment('k', by, { max: 1e9 + by, ...options });
 
 async function start(): Promise<void> {
@@ -96,7 +96,9 @@ describe('the waiting writes of a strong key', () => {
   };
   type Kind = keyof typeof kinds;
 
-  it('take at most 80 round trips for a thousand, in any mix, and keep their order', { tags: 'thorough' }, async () => {
+  it('need at most 80 round trips for a thousand writes of any mix, and keep their order', {
+    tags: 'thorough',
+  }, async () => {
     const stretch = fc.tuple(
       fc.constantFrom(...(Object.keys(kinds) as Kind[])),
       fc.constantFrom(1, 1, 2, 8, 9, 14, 40),
@@ -106,7 +108,7 @@ describe('the waiting writes of a strong key', () => {
       const pattern = stretches.flatMap(([kind, length]) => times(length, () => kind));
       const writes = times(1000, (n) => kinds[pattern[n % pattern.length]!](n + 2));
       expect(await roundTripsOf(() => writes.map(([, call]) => call))).toBeLessThanOrEqual(80);
-      // Only a blind write right before another may be missing.
+      // The client may skip only a blind write that another blind write directly follows.
       const labels = writes.map(([label]) => label);
       const withoutReplaced = (some: string[]) =>
         some.filter((label, n) => label.startsWith('+') || (some[n + 1] ?? '+').startsWith('+'));
@@ -131,7 +133,7 @@ describe('the waiting writes of a strong key', () => {
     expect(await roundTripsOf(() => times(200, () => strong.set('k', value, { timeoutMs: 300 })))).toBe(2);
   });
 
-  it('do not get the conflict of a write that another one has followed', async () => {
+  it('do not share the conflict of an earlier write if another write came in between', async () => {
     const validate = (value: unknown) => Promise.resolve({ value });
     const checked = kv.keyspace('strong', { schema: { '~standard': { version: 1, vendor: 'test', validate } } });
     const create = (digit: string) => checked.set('k', digit.repeat(40_000), { ifAbsent: true });
@@ -166,7 +168,7 @@ describe('the waiting writes of a strong key', () => {
   });
 });
 
-/** The nodes answer no write before this time is over. */
+/** Makes the nodes answer no write during the next `ms` milliseconds. */
 function stallFor(ms: number): void {
   const endsAt = cluster.time.now + ms;
   cluster.everywhere((message, node) => {
@@ -185,7 +187,7 @@ describe('in an outage', () => {
     receipt: cluster.receipt(2, 1),
   });
 
-  /** Charges the key 20 times a second, and returns the outcomes. */
+  /** Writes to the key 20 times a second, and returns the outcomes. */
   async function keepCharging(
     count: number,
     options: object,
@@ -215,7 +217,7 @@ describe('in an outage', () => {
     expect(countOf(await keepCharging(60, { timeoutMs: 1000 }), 'unknown')).toBeLessThanOrEqual(5);
   });
 
-  it('the writes that have time left at its end succeed, and share requests again', async () => {
+  it('the writes that still have time when the outage ends succeed, and share requests again', async () => {
     stallFor(1600);
     const ended = await keepCharging(40, { timeoutMs: 1000 });
     expect(new Set(ended.slice(15))).toEqual(new Set(['ok']));
@@ -277,7 +279,7 @@ describe('a shared request', () => {
     expect(applied).toEqual(['+1', '+2', '+3', '+4']);
   });
 
-  it('is not divided after a lost reply if the other nodes refuse it', async () => {
+  it('is not split after a lost reply if the other nodes refuse it', async () => {
     const stop: Behaviour = (message, node) => (serve(message, node), cluster.stop(node), 'silence');
     disturb('+2', stop, ...times(1000, () => refuse('FORBIDDEN')));
     expect(await outcomes([charge(1), charge(2), charge(3)])).toEqual([
@@ -298,7 +300,7 @@ describe('a shared request', () => {
     decisions: changesIn(message).slice(0, 1).map(decide),
   });
 
-  it('gives no new stamps after a lost reply, and lets later writes go on at once', async () => {
+  it('gets no new stamps after a lost reply, and ends as unknown at once if the key has forgotten it', async () => {
     disturb('+2', loseReply, forget);
     expect(await outcomes(times(3, (n) => charge(n + 1)))).toEqual(['ok', ...times(2, () => 'WRITE_UNKNOWN unknown')]);
     expect(applied).toEqual(['+1', '+2', '+3']);
@@ -308,7 +310,7 @@ describe('a shared request', () => {
   it.each<[string, Behaviour[]]>([
     ['at once', [decideFirst]],
     ['after a lost reply', [(...request) => (decideFirst(...request), 'break'), decideFirst]],
-  ])('sends the writes again that a reply leaves out %s', async (_, faults) => {
+  ])('resends the writes that a reply leaves undecided, if that reply arrives %s', async (_, faults) => {
     disturb('+3', ...faults);
     expect(await outcomes(times(4, (n) => charge(n + 1)))).toEqual(times(4, () => 'ok'));
     expect([requests.at(-1), applied]).toEqual([
@@ -317,7 +319,7 @@ describe('a shared request', () => {
     ]);
   });
 
-  it('reaches a key that forgets every stamp that is older than the way to it', async () => {
+  it('succeeds even if the key answers forgotten to every stamp that is in the past on arrival', async () => {
     cluster.everywhere((message, node) => {
       const isOld = changesIn(message)[0]!.operation.ms < cluster.time.clock.wallMs();
       return (isOld ? forget : serve)(message, node);
@@ -329,7 +331,7 @@ describe('a shared request', () => {
 describe.each<[string, number, (n: number, options: object) => Promise<unknown>]>([
   ['increments', 5, (n, options) => charge(n, options)],
   ['a backlog of sets', 50, (n, options) => strong.set('k', n, options)],
-])('among %s, no other call fails if the last one', (_, count, write) => {
+])('among %s, no other call fails if the last call', (_, count, write) => {
   const label = count === 5 ? `+${count}` : `${count}`;
   const burst = (options: object) =>
     outcomes(times(count, (n) => write(n + 1, n + 1 === count ? options : { timeoutMs: 5000 })));
@@ -345,7 +347,7 @@ describe.each<[string, number, (n: number, options: object) => Promise<unknown>]
     expect(applied.filter((each) => each === label)).toHaveLength(1);
   });
 
-  it('is aborted between two attempts: it is then not sent again', async () => {
+  it('is aborted between two attempts, and the aborted write is not sent again', async () => {
     const abort = new AbortController();
     disturb(
       label,
@@ -375,13 +377,13 @@ describe.each<[string, number, (n: number, options: object) => Promise<unknown>]
   });
 });
 
-it('a refusal after a lost reply leaves the request unknown, and sends none of its writes alone', async () => {
+it('a refusal after a lost reply makes all writes of a shared request unknown, and no write is resent alone', async () => {
   disturb('delete', () => 'break', refuse('FORBIDDEN'));
   const results = await outcomes([charge(1), charge(2), strong.delete('k')]);
   expect([results, applied]).toEqual([['ok', 'WRITE_UNKNOWN unknown', 'WRITE_UNKNOWN unknown'], ['+1']]);
 });
 
-it('a full disk takes a deletion that shared its request with a value', async () => {
+it('a deletion succeeds on a full disk even if it shared its request with a set', async () => {
   const full: Behaviour = (message) => {
     const receipt = cluster.receipt(2, 0);
     const replicas = receipt.replicas.map((each) => ({ ...each, answer: 'refused' as const, reason: 'DISK_FULL' }));

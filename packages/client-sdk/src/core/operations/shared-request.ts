@@ -45,7 +45,7 @@ export class SharedChange {
   readonly callers: Set<Caller> = new Set();
   /** The caller whose write is in the latest message. It may have left since. */
   sent: Caller | undefined;
-  /** The latest request that had this change. */
+  /** The latest request that contained this change. */
   request: SharedRequest | undefined;
 
   get history(): RequestHistory {
@@ -68,7 +68,7 @@ export class SharedChange {
         this.request?.callerLeft(error);
       };
       const late = (): KvError => timeoutError(call.timeoutMs, history());
-      // As in a request of its own, a default timeout pauses only while the request waits.
+      // As for an unshared request, a default timeout pauses only while the request waits.
       const whileWaiting = (at: number): number => Math.min(at, this.request?.progress.waitedUntil ?? at);
       const ownPorts = {
         ...ports,
@@ -97,7 +97,7 @@ export class SharedChange {
     }
   }
 
-  /** The write before the refused one takes its place, unless a node may have applied the refused one. */
+  /** Rejects the sent write, so that the write before it takes its place. Rejects all callers if a node may have applied the sent write. */
   refuseSent(error: unknown): void {
     this.reject(error, this.sent === undefined || this.history.isInDoubt ? undefined : [this.sent]);
   }
@@ -146,7 +146,10 @@ function withCallers(changes: readonly SharedChange[]): SharedChange[] {
   return changes.filter(({ callers }) => callers.size > 0);
 }
 
-/** A node refuses a whole request for one write's permission or size. A full disk still takes a deletion. */
+/**
+ * True if the error may be due to one write: a node refuses a whole request for one write's permission or size, and a full disk still
+ * accepts a deletion.
+ */
 function mayConcernOneWrite(error: unknown): boolean {
   const cause = error instanceof KvError && error.code === 'WRITE_UNKNOWN' ? error.cause : error;
   return cause instanceof KvError && (!cause.retryable || cause.code === 'DISK_FULL');
@@ -180,7 +183,7 @@ class SharedRequest implements Request<void>, Sharing {
     return this.#changes.length > 1 && !this.progress.history.isInDoubt;
   }
 
-  /** Returns a context that lasts as long as the most patient caller. Nodes continue the first trace. */
+  /** Returns a context that lasts until the latest deadline of any caller. Nodes continue the first trace. */
   callAt(now: number): CallContext {
     const calls = this.#changes.flatMap(({ callers }) => [...callers].map(({ call }) => call));
     const leftMs = ({ deadline, hasOwnTimeout, timeoutMs }: CallContext): number =>

@@ -26,14 +26,14 @@ beforeEach(async () => {
   carts = kv.keyspace<Cart>('carts');
 });
 
-/** Nodes that got a write, in the order of the nodes, and what they got. */
+/** Returns the nodes that received a sibling write, in node order, each with its messages. */
 function writes(): { readonly node: FakeNode; readonly messages: PutSibling[] }[] {
   return cluster.nodes
     .map((node) => ({ node, messages: node.got('put-sibling') }))
     .filter(({ messages }) => messages.length > 0);
 }
 
-/** A node that finds these carts and takes every write. */
+/** A node that returns these carts as siblings, and accepts every write. */
 function holding(...found: Cart[]): Behaviour {
   return (message) => {
     const receipt = cluster.receipt(2, 2);
@@ -60,7 +60,7 @@ function taken(message: Message, more: Partial<Extract<Message, { type: 'write-r
   return { type: 'write-reply', outcome: 'applied', version, certain: true, receipt: cluster.receipt(2, 2), ...more };
 }
 
-/** Lists of text, in capitals once they are read. */
+/** A schema that accepts lists of strings, and converts them to upper case. */
 const shouted: StandardSchema<string[], string[]> = {
   '~standard': {
     version: 1,
@@ -73,7 +73,7 @@ const shouted: StandardSchema<string[], string[]> = {
 };
 
 describe('a keyspace with siblings', () => {
-  it('gives all values with their versions, and the context that replaces them', async () => {
+  it('returns all values with their versions from getSiblings, and sends their context with a later write', async () => {
     cluster.everywhere(holding(['milk'], ['bread']));
     const { siblings, context: given, receipt } = await cluster.settle(carts.getSiblings('ada', { r: 2 }));
     expect(siblings).toEqual([
@@ -97,7 +97,7 @@ describe('a keyspace with siblings', () => {
     expect(deletion).toMatchObject({ context });
   });
 
-  it('is read as any other where there is one value, or none', async () => {
+  it('answers get like any other keyspace if the key has at most one value', async () => {
     cluster.everywhere(holding(['milk']));
     expect(await cluster.settle(carts.get('ada'))).toEqual(['milk']);
     expect(await cluster.settle(carts.getEntry('ada'))).toMatchObject({
@@ -110,7 +110,7 @@ describe('a keyspace with siblings', () => {
     expect(await cluster.settle(carts.getEntry('ada'))).toMatchObject({ found: false, context: undefined });
   });
 
-  it('never picks one of several in silence: get throws them all', async () => {
+  it('makes get throw SIBLINGS with all values instead of picking one', async () => {
     cluster.everywhere(holding(['milk'], ['bread']));
     const error = await cluster.failure(carts.get('ada'));
     expect(error).toMatchObject({ code: 'SIBLINGS', retryable: false, context: contextText });
@@ -118,7 +118,7 @@ describe('a keyspace with siblings', () => {
     expect(error.message).toContain('2 siblings');
   });
 
-  it('resolves several with its function, and writes the resolution only when something is written', async () => {
+  it('merges siblings with resolve on a read, and stores the merged value only in an update', async () => {
     const merged = kv.keyspace<Cart>('carts', { resolve: (all) => [...new Set(all.flat())] });
     cluster.everywhere(holding(['milk'], ['bread', 'milk']));
     expect(await cluster.settle(merged.get('ada'))).toEqual(['milk', 'bread']);
@@ -135,7 +135,7 @@ describe('a keyspace with siblings', () => {
     expect(JSON.parse(new TextDecoder().decode(messages[0]!.content!.value))).toEqual(['milk', 'bread', 'tea']);
   });
 
-  it('ends what its resolve fails at, keeping the cause and what it was to resolve, and nothing else', async () => {
+  it('fails only the call whose resolve throws, with the cause and the siblings in the error', async () => {
     const broken = new RangeError('no such cart');
     const merged = kv.keyspace<Cart>('carts', {
       resolve: () => {
@@ -156,7 +156,7 @@ describe('a keyspace with siblings', () => {
     expect(writes()).toEqual([]);
   });
 
-  it('is deleted by an update that returns remove, and left as it is where there was none', async () => {
+  it('deletes a key if update returns remove, and writes nothing for undefined on an absent key', async () => {
     cluster.everywhere(holding());
     expect(await cluster.settle(carts.update('ada', () => undefined))).toMatchObject({ outcome: 'unchanged' });
     expect(writes()).toEqual([]);
@@ -170,7 +170,7 @@ describe('a keyspace with siblings', () => {
     expect(deletion).toMatchObject({ context });
   });
 
-  it('ends an update that nothing resolves, or that throws, before anything is written', async () => {
+  it('writes nothing if an update finds unresolved siblings, or if its function throws', async () => {
     cluster.everywhere(holding(['milk'], ['bread']));
     expect((await cluster.failure(carts.update('ada', () => ['tea']))).code).toBe('SIBLINGS');
     const merged = kv.keyspace<Cart>('carts', { resolve: (all) => all.flat() });
@@ -183,7 +183,7 @@ describe('a keyspace with siblings', () => {
     expect(writes()).toEqual([]);
   });
 
-  it('checks every value by the schema, before it is resolved', async () => {
+  it('validates every sibling with the schema before resolve runs', async () => {
     const checked = kv.keyspace('carts', { schema: shouted, resolve: (all) => all.flat() });
     cluster.everywhere(holding(['milk'], ['bread']));
     const cart = await cluster.settle(checked.get('ada'));
@@ -216,7 +216,7 @@ describe('a keyspace with siblings', () => {
     expect(expiries()).toEqual([{ ttlMs: 0, deadline: 9000 }]);
   });
 
-  it('lists its keys with all values of each, and one where they are resolved', async () => {
+  it('returns all siblings of each key in a scan, and the merged value if resolve is set', async () => {
     const versions = [versionOf(1), versionOf(2)];
     const entryOf = (key: string, found: Cart[]): ScannedEntry => {
       const value = (cart: Cart) => new TextEncoder().encode(JSON.stringify(cart));
@@ -239,12 +239,12 @@ describe('a keyspace with siblings', () => {
     expect(bare).toMatchObject({ key: 'ada', value: undefined, siblings: [{ value: undefined }, {}] });
   });
 
-  it('refuses what it has no word for', async () => {
+  it('refuses sloppy reads and writes', async () => {
     expect((await cluster.failure(carts.set('ada', [], { sloppy: true }))).code).toBe('NOT_SUPPORTED');
     expect((await cluster.failure(carts.get('ada', { sloppy: true }))).code).toBe('NOT_SUPPORTED');
   });
 
-  it('knows where there are no siblings', async () => {
+  it('is required for getSiblings and context, and refuses a malformed context before sending', async () => {
     const plain = kv.keyspace<Cart>('default');
     expect((await cluster.failure(plain.getSiblings('ada'))).code).toBe('NOT_SUPPORTED');
     expect((await cluster.failure(plain.set('ada', [], { context: contextText }))).code).toBe('NOT_SUPPORTED');
@@ -258,8 +258,8 @@ describe('a keyspace with siblings', () => {
   });
 });
 
-describe('a write beside others', () => {
-  /** What the owner that is to make it says of one that it may have made and forgotten. */
+describe('a write to a keyspace with siblings', () => {
+  /** The reply of an owner that may have applied the write and forgotten it since. */
   function tooOld(message: Message): Message {
     const [owner] = cluster.nodes;
     const replicas = [{ replica: owner!.id, role: 'primary', answer: 'refused', reason: 'WRITE_TOO_OLD' }] as const;
@@ -267,7 +267,7 @@ describe('a write beside others', () => {
     return taken(message, { outcome: 'unknown', reason: 'write-too-old', receipt });
   }
 
-  it('is tried again only at the node that may have made it', async () => {
+  it('is retried only at the node that may have applied it', async () => {
     let tries = 0;
     cluster.everywhere((message) => {
       tries += 1;
@@ -288,7 +288,7 @@ describe('a write beside others', () => {
     expect(writes()[0]!.messages.at(-1)!.retry).toBe(true);
   });
 
-  it('is unknown when that node does not come back, though others are there', async () => {
+  it('fails with WRITE_UNKNOWN if the node that may have applied it stays down, although other nodes are up', async () => {
     cluster.everywhere((_, node) => {
       cluster.stop(node);
       return 'silence';
@@ -298,7 +298,7 @@ describe('a write beside others', () => {
     expect(writes()).toHaveLength(1);
   });
 
-  it('goes to another replica when it certainly did not arrive, and never to a node that is none', async () => {
+  it('goes to another replica after a certain refusal, and never to a node that is not a replica', async () => {
     const order: string[] = [];
     cluster.everywhere((message, node) => {
       order.push(node.name);
@@ -311,7 +311,7 @@ describe('a write beside others', () => {
     expect(writes()).toHaveLength(3);
   });
 
-  it('leaves only once when links open late', async () => {
+  it('is sent only once when links open late', async () => {
     const [first, second] = [cluster.node(0), cluster.node(1)];
     first.isDumb = true;
     second.isDumb = true;
@@ -320,7 +320,7 @@ describe('a write beside others', () => {
     expect(writes().flatMap(({ messages }) => messages)).toHaveLength(1);
   });
 
-  it('is refused for good where the key has too many siblings', async () => {
+  it('fails with TOO_MANY_SIBLINGS without a retry', async () => {
     cluster.everywhere((message) => taken(message, { outcome: 'rejected', reason: 'too-many-siblings' }));
     const error = await cluster.failure(carts.set('ada', ['milk']));
     expect(error).toMatchObject({ code: 'TOO_MANY_SIBLINGS', outcome: 'rejected', retryable: false });
@@ -333,7 +333,7 @@ describe('a write beside others', () => {
     expect(error).toMatchObject({ code: 'CONTEXT_FULL', outcome: 'rejected', retryable: true });
   });
 
-  it('gets a higher stamp when its first one is too old to be told from a forgotten one', async () => {
+  it('gets a new stamp if its first attempt is refused as too old', async () => {
     let tries = 0;
     cluster.everywhere((message) => {
       tries += 1;
@@ -344,7 +344,7 @@ describe('a write beside others', () => {
     expect(new Set(stamps).size).toBe(2);
   });
 
-  it('is unknown when it may have been made and is too old to be found', async () => {
+  it('fails with WRITE_UNKNOWN if its retry after a broken link is refused as too old', async () => {
     let tries = 0;
     cluster.everywhere((message) => {
       tries += 1;

@@ -1,6 +1,6 @@
 /**
  * An async generator runs `return` and `throw` only after a waiting `next` has ended. A watch may wait for ever, so these calls must end
- * the wait first. A stream that is destroyed makes one of them.
+ * the wait first. Destroying a stream that wraps the generator calls one of them.
  */
 import { onAbort } from '../routing/signals.ts';
 import { atCaller } from '../values/errors.ts';

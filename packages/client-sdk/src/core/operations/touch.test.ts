@@ -20,7 +20,7 @@ const absent = (): Message => ({ type: 'get-reply', found: 'absent', receipt: cl
 const puts = () => cluster.nodes.flatMap((node) => node.got('put'));
 
 describe('touch', () => {
-  it('writes the same bytes with another time to live, and loses to what a replica lacked for some minutes', async () => {
+  it('rewrites the same bytes with a new time to live, and a backdated version so that missed writes win', async () => {
     const read = found(cluster, 'application/json', stored);
     cluster.everywhere((message, node) =>
       (message.type === 'get' ? read : writeReply(cluster, 'applied'))(message, node),
@@ -37,7 +37,7 @@ describe('touch', () => {
     ['one', 2],
     ['all', 3],
   ] as const)(
-    'asks a majority at least where reads ask %s, unless it is given a time to live',
+    'reads from at least a majority if the read level is %s, unless the call sets r',
     async (readLevel, r) => {
       const [keyspace] = cluster.topology().keyspaces;
       cluster.further.push({ ...keyspace!, id: 2, name: 'other', readLevel });
@@ -49,7 +49,7 @@ describe('touch', () => {
     },
   );
 
-  it('asks in the data centre of the node where reads do', async () => {
+  it('reads with local-quorum if the read level is local-one', async () => {
     const [keyspace] = cluster.topology().keyspaces;
     cluster.further.push({ ...keyspace!, id: 2, name: 'other', readLevel: 'local-one' });
     cluster.everywhere(absent);
@@ -59,7 +59,7 @@ describe('touch', () => {
     expect(asked).toEqual([packQuorum(2, 'local-quorum')]);
   });
 
-  it('comes after what it read, however new that is', async () => {
+  it('writes a higher version than the one it read, even if that version is brand new', async () => {
     const version = { ...aVersion, ms: cluster.time.clock.wallMs() };
     const read = found(cluster, 'text/plain', stored, version);
     cluster.everywhere((message, node) =>
@@ -69,7 +69,7 @@ describe('touch', () => {
     expect(compareVersions(puts()[0]!.version!, version)).toBeGreaterThan(0);
   });
 
-  it('reads again where another write won, and finds the key deleted', async () => {
+  it('reads again if another write won, and returns false if the key is then deleted', async () => {
     let reads = 0;
     const read = found(cluster, 'text/plain', stored);
     const winner = { ...aVersion, ms: 5 };
@@ -81,7 +81,7 @@ describe('touch', () => {
     expect(puts()).toHaveLength(1);
   });
 
-  it('ends when a touch that began later has won', async () => {
+  it('returns true without another write if a later touch has won', async () => {
     values = (await cluster.connect()).keyspace();
     const winner = { ...aVersion, ms: 5 };
     const content = { contentType: 'text/plain', codec: 0, rawLength: stored.length };
@@ -99,7 +99,7 @@ describe('touch', () => {
     expect(puts()).toHaveLength(2);
   });
 
-  it('of a key without a value writes nothing', async () => {
+  it('writes nothing and returns false for an absent key', async () => {
     cluster.everywhere(absent);
     expect(await cluster.settle(values.touch('a'))).toBe(false);
     expect(puts()).toEqual([]);

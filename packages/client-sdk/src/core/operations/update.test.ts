@@ -19,7 +19,7 @@ beforeEach(async () => {
 const version = (ms: number): Version => ({ ms, counter: 0, actor: 'a'.repeat(32) });
 const encoder = new TextEncoder();
 
-/** A strong key whose value is a number that lives until its deadline. */
+/** Serves a strong key that holds a number and expires at `deadline`. */
 function serveCounter(deadline?: number): { count: () => number; changes: Change[] } {
   let current = 0;
   let life = deadline;
@@ -52,7 +52,7 @@ function serveCounter(deadline?: number): { count: () => number; changes: Change
 const add = (current: unknown): number => Number(current) + 1;
 
 describe('updates of one client for one key', () => {
-  it('wait for each other: each is made at its first try', async () => {
+  it('run one at a time, so each succeeds at its first attempt', async () => {
     const counter = serveCounter();
     const locks = kv.keyspace('locks');
     await cluster.settle(Promise.all(Array.from({ length: 100 }, () => locks.update('n', add))));
@@ -60,7 +60,7 @@ describe('updates of one client for one key', () => {
     expect(counter.changes).toHaveLength(100);
   });
 
-  it('go on when one of them fails, is aborted or never ends', async () => {
+  it('continue after an update that fails, is aborted or never ends', async () => {
     const counter = serveCounter();
     const locks = kv.keyspace('locks');
     const broken = locks.update('n', () => Promise.reject(new Error('broken')));
@@ -80,7 +80,7 @@ describe('updates of one client for one key', () => {
 });
 
 describe('an update', () => {
-  it('keeps the deadline of the value, or that it has none, unless it is given a time to live', async () => {
+  it('keeps the deadline of the value, or its lack of one, unless it is given a time to live', async () => {
     const deadline = Math.trunc(cluster.time.clock.wallMs()) + 5000;
     const locks = kv.keyspace('locks');
     const expiring = serveCounter(deadline);
@@ -96,12 +96,12 @@ describe('an update', () => {
     expect(expiring.changes.map(lives)).toEqual([deadline, deadline, 0, 0]);
   });
 
-  it('ends when its signal aborts while it waits to try again: its function is not called once more', async () => {
+  it('stops if its signal aborts before a retry, and does not call its function again', async () => {
     const abort = new AbortController();
     cluster.everywhere((message) => {
       const receipt = cluster.receipt(2, 2);
       if (message.type === 'get') return { type: 'get-reply', found: 'absent', receipt };
-      // Next after the answer arrives.
+      // Aborts right after the answer arrives.
       cluster.time.set(1, () => cluster.time.set(0, () => abort.abort()));
       return { type: 'change-reply', outcome: 'conflict', receipt };
     });
@@ -111,7 +111,7 @@ describe('an update', () => {
     expect(times).toBe(1);
   });
 
-  it('reads again where the key had as many siblings as it may, and replaces them', async () => {
+  it('reads again after too-many-siblings, and replaces all siblings', async () => {
     let siblings = ['a', 'b'];
     let writes = 0;
     const seen: unknown[] = [];

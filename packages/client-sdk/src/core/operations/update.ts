@@ -30,7 +30,7 @@ export interface UpdateResult<Value = any> {
   readonly receipt: Receipt;
 }
 
-/** The value of the key; `undefined`: it has none. */
+/** The value of the key, or `undefined` if the key has no value. */
 export type CurrentValue = VersionedValue | undefined;
 
 type Expiry = Pick<EncodedValue, 'ttlMs' | 'deadline'>;
@@ -38,10 +38,10 @@ type Expiring = Pick<VersionedValue, 'deadline'>;
 
 export interface UpdateJob<Read extends CurrentValue | SiblingsAnswer> {
   readonly key: Uint8Array;
-  /** Makes the new value from what was read; `undefined` deletes the key. Called again if another write came between. */
+  /** Computes the new value from the read; `undefined` deletes the key. Called again if another write interfered. */
   readonly next: (read: Read) => Promise<EncodedValue | undefined>;
   readonly options: ReadOptions & SetOptions;
-  /** The expiry if the options have none. Default: the key keeps its deadline. */
+  /** The expiry to use if the options set no expiry. Default: the key keeps its deadline. */
   readonly usualExpiry?: Expiry;
   /** True if the call must not wait for an earlier update whose function is slow. */
   readonly skipsUpdateQueue?: boolean;
@@ -53,7 +53,7 @@ const firstPauseMs = 4;
 const maxPauseMs = 200;
 
 /**
- * The caller's condition is checked against each value that is read, and the write depends on this value: so both are one step.
+ * Checks the caller's condition against each value that is read, and makes the write conditional on that value, so both are one step.
  * @throws KvError `CONFLICT`; `TIMEOUT` when others kept coming between until the deadline: then nothing was changed
  */
 export async function update(

@@ -1,4 +1,4 @@
-/** Judges the answer to a request: it is a result, a final refusal, or a reason to try again. */
+/** Classifies the answer to a request as a result, a final refusal, or a reason to retry. */
 import { formatVersion, type Receipt as CoordinatorReceipt, type Version } from '@kv/quorum';
 import {
   type AtomicEntry,
@@ -173,7 +173,7 @@ function noReplicaMayHoldIt(replicas: CoordinatorReceipt['replicas']): boolean {
   );
 }
 
-/** Every node would repeat a `lasting` refusal, but not a `passing` one. A node that refused did nothing. */
+/** Every node would repeat a `lasting` refusal, but a `passing` refusal is worth a retry. A node that refused did nothing. */
 const lasting: ReadonlySet<string> = new Set<KvErrorCode>([
   'FORBIDDEN',
   'KEY_EMPTY',
@@ -201,7 +201,7 @@ const lasting: ReadonlySet<string> = new Set<KvErrorCode>([
   'TOO_MANY_KEYSPACES',
 ]);
 const passing: ReadonlySet<string> = new Set<KvErrorCode>([
-  // Another connection may greet with another token.
+  // Another connection may send another token in its hello.
   'UNAUTHENTICATED',
   'NOT_READY',
   'BUSY',

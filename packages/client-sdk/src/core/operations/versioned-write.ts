@@ -50,7 +50,7 @@ function putSibling(write: VersionedWrite, version: Version, expiry: Expiry, { n
   return { type: 'put-sibling', key, version, w, content, ...optional, ...siblingExpiry(value, expiry, ttlMs) };
 }
 
-/** The expiry of the value. The message has none if the value lives for ever anyway. */
+/** Returns the expiry field of the message. It is omitted if the value would live for ever without it. */
 function siblingExpiry({ ttlMs = 0 }: EncodedValue, { deadline }: Expiry, usualMs: number): Pick<PutSibling, 'expiry'> {
   if (deadline !== undefined) return { expiry: { ttlMs, deadline } };
   return ttlMs > 0 || usualMs > 0 ? { expiry: { ttlMs } } : {};

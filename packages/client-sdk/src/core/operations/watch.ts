@@ -25,7 +25,7 @@ export interface WatchOptions {
   readonly onStalled?: ((isStalled: boolean) => void) | undefined;
 }
 
-/** Returns a function that passes only the changes on to `onStalled`. */
+/** Returns a function that calls `onStalled` only when the stalled state changes. */
 export function stallReporter({ onStalled }: WatchOptions): (isStalled: boolean) => void {
   let wasStalled = false;
   return (isStalled) => {
@@ -47,7 +47,7 @@ export interface WatchedState {
   readonly route: Route;
 }
 
-/** One iteration over one key. */
+/** The state of one `watch` iteration over one key. */
 class KeyWatch {
   /** False until a poll has carried the key. Earlier replies may be older than the watch. */
   isAsked = false;
@@ -81,7 +81,7 @@ class KeyWatch {
 
   async next(stalls: (isStalled: boolean) => void): Promise<WatchedState> {
     for (;;) {
-      // The callback may abort the watch, so it comes first.
+      // The callback may abort the watch, so it runs before the check for a failure.
       stalls(this.#isStalled);
       if (this.#failure !== undefined) throw this.#failure.error;
       const newest = this.#newest;
@@ -104,7 +104,7 @@ class KeyWatch {
 export class KeyWatches {
   readonly #dependencies: WatchDependencies;
   readonly #keyspace: string;
-  /** By the name of the key. */
+  /** Keyed by the name of the key. */
   readonly #watches = new Map<string, Set<KeyWatch>>();
   readonly #subscription: Subscription<WatchReply & { readonly route: Route }>;
   #poller: Poller | undefined;
@@ -160,7 +160,7 @@ export class KeyWatches {
     this.#subscription.remove(name);
   }
 
-  /** A watch that began after the failed poll gets a poll of its own. */
+  /** Fails the watches of a key, except those that began after the failed poll: they get a new poll. */
   #fail(name: string, error: unknown): void {
     for (const watch of this.#watches.get(name) ?? []) {
       if (!watch.isAsked) continue;

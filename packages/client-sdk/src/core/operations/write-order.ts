@@ -9,7 +9,7 @@ import type { Addition } from './write-request.ts';
 /** In an eventual keyspace, versions and contexts decide between writes, in whatever order they arrive. */
 export const eventualGroups: readonly string[] = ['eventual'];
 
-/** With bounds, only equal additions commute. The time to live counts for the addition that creates the counter. */
+/** With bounds, only equal additions commute. The time to live is part of the group, because the first addition may create the counter. */
 export function groupOfAddition(addition: Addition): string {
   const { by, min, max, ttlMs } = addition;
   return hasBounds(addition) ? `add ${ttlMs} ${by} ${min} ${max}` : `add ${ttlMs}`;
@@ -21,12 +21,15 @@ export function groupOfPart({ condition, to }: AtomicPart): string | undefined {
   return to.type === 'add' && condition.type === 'none' && !hasBounds(to) ? groupOfAddition(to) : undefined;
 }
 
-/** Nodes may refuse a write for its permission or its size. Sizes are rounded up to a power of two, as their limit is one. */
+/**
+ * Groups writes by permission and size, for which nodes may refuse them. Sizes are rounded up to a power of two, because the limit is a
+ * power of two.
+ */
 export function kindOf(value: EncodedValue | undefined): string {
   return value === undefined ? 'delete' : `put ${Math.ceil(Math.log2(Math.max(1024, value.bytes.length)))}`;
 }
 
-/** The leading hexadecimal digits of an actor that a number holds exactly. */
+/** The number of leading hexadecimal digits of an actor that a JavaScript number holds exactly. */
 const rankDigits = 12;
 
 /**
@@ -38,7 +41,7 @@ export function versionBelow({ ms, counter, actor }: Version, distance: number):
   return { ms, counter, actor: rank.toString(16).padStart(rankDigits, '0').padEnd(actor.length, '0') };
 }
 
-/** Where the last write wins: the result of a write that was skipped for a later one. */
+/** In last-write-wins keyspaces: the result of a write that was skipped in favour of a later write. */
 export function supersededBy(later: WriteResult, version: Version): WriteResult {
   return { ...later, version: formatVersion(version), outcome: 'superseded', winner: later.winner ?? later.version };
 }

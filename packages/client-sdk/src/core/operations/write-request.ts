@@ -9,7 +9,7 @@ import type { Route } from '../routing/topology-view.ts';
 import type { WriteTime } from '../routing/write-clock.ts';
 import type { EncodedValue } from '../values/value.ts';
 
-/** Adds to the number that the key has. */
+/** A change that adds to the number stored at the key. */
 export type Addition = Extract<ChangeTo, { readonly type: 'add' }>;
 
 export interface Written {

@@ -1,4 +1,4 @@
-/** The caller's iterable of keys or pairs, which may stay quiet for ever, or fail while writes fail too. */
+/** Helpers for the caller's iterable of keys or pairs, which may stay idle for ever, or throw while writes fail too. */
 import { onAbort } from '../routing/signals.ts';
 import type { KvError } from '../values/errors.ts';
 
@@ -42,8 +42,8 @@ export function untilAborted<Item>(
 }
 
 /**
- * Returns what to throw after the source has thrown `error`. Callers recognise their own error, so it stays the same
- * object, and gets the failure of the writes as its property `writeError`.
+ * Returns the error to throw after the source has thrown `error`. Callers recognise their own error, so it stays the same object, and gets
+ * the failure of the writes as its property `writeError`.
  */
 export function withWriteError(error: unknown, writeError: KvError | undefined): unknown {
   if (writeError === undefined) return error;

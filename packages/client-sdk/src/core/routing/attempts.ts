@@ -15,7 +15,7 @@ export interface Candidates {
 }
 
 const minBackoffMs = 50;
-/** Higher: loads a cluster in trouble less. Lower: notices sooner that it is back. */
+/** A higher value puts less load on a cluster in trouble. A lower value notices sooner that the cluster is back. */
 const maxBackoffMs = 500;
 
 /** The pause of a round of attempts, counted from 1. It doubles with each round, and jitter takes up to half of it. */
@@ -64,7 +64,7 @@ export class Attempts {
     else this.#tried.push({ at: to, times: 1 });
   }
 
-  /** The last attempt at this node does not count against it, for example because its link was dead. */
+  /** Stops counting the last attempt against this node, for example because its link was dead. */
   forgive(at: string): void {
     const tried = this.#triedAt(at);
     if (tried !== undefined) tried.times -= 1;

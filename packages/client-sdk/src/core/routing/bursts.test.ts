@@ -15,7 +15,7 @@ beforeEach(async () => {
   cluster.everywhere(writeReply(cluster, 'applied'));
 });
 
-/** Of which a node is sent four at a time. */
+/** A value so large that only four fit into the window of one node. */
 const large = new Uint8Array(2 * 1024 * 1024);
 
 async function outcomes(calls: readonly Promise<unknown>[]): Promise<Record<string, number>> {
@@ -28,14 +28,14 @@ async function outcomes(calls: readonly Promise<unknown>[]): Promise<Record<stri
 }
 
 describe('many calls at once', () => {
-  it('are all done though that takes longer than the default time of one', async () => {
+  it('all succeed although together they take longer than the default timeout', async () => {
     for (const node of cluster.nodes) node.worksForMs = 2000;
     const startedAt = cluster.time.now;
     expect(await outcomes(Array.from({ length: 60 }, (_, n) => values.set(`${n}`, large)))).toEqual({ done: 60 });
     expect(cluster.time.now - startedAt).toBeGreaterThan(8000);
   });
 
-  it('do not pay for the time that their program took to make them', async () => {
+  it('do not lose their default timeout to the time that the program blocks before sending', async () => {
     for (const node of cluster.nodes) node.worksForMs = 3000;
     const call = values.set('a', 1);
     await Promise.resolve();
@@ -43,7 +43,7 @@ describe('many calls at once', () => {
     expect((await cluster.settle(call)).outcome).toBe('applied');
   });
 
-  it('count their time from the call where their caller said how much it is: what did not begin was not done', async () => {
+  it('with explicit timeouts count the time in the queue, and fail as BUSY if they were not sent', async () => {
     for (const node of cluster.nodes) node.worksForMs = 2000;
     const calls = Array.from({ length: 60 }, (_, n) => values.set(`${n}`, large, { timeoutMs: 5000 }));
     const { done = 0, BUSY: busy = 0 } = await outcomes(calls);
@@ -60,7 +60,7 @@ describe('many calls at once', () => {
     expect(busy).toBeGreaterThan(100);
   });
 
-  it('are all done as a burst of transactions, but a later one is refused while the backlog lasts', async () => {
+  it('with a backlog limit all succeed as one burst, but a later such call is refused while the backlog lasts', async () => {
     for (const node of cluster.nodes) node.worksForMs = 2000;
     const options = { [Symbol.for('kv.maxBacklogMs')]: 1000 };
     const burst = Array.from({ length: 12 }, (_, n) => values.set(`${n}`, large, options));
@@ -69,7 +69,7 @@ describe('many calls at once', () => {
     expect(await outcomes([...burst, values.set('patient', 1)])).toEqual({ done: 13 });
   });
 
-  it('leave a short backlog if they are transactions in a lasting overload', async () => {
+  it('with a backlog limit keep their latency low in a lasting overload', async () => {
     for (const node of cluster.nodes) node.worksForMs = 300;
     const options = { [Symbol.for('kv.maxBacklogMs')]: 1000 };
     const latencies: number[] = [];
@@ -117,7 +117,7 @@ describe('many calls at once', () => {
     expect(await outcomes(burst)).toEqual({ done: 32 });
   });
 
-  it('are all served again soon after a stall, if their callers are few enough', async () => {
+  it('all succeed again soon after a stall, if there are few callers', async () => {
     for (const node of cluster.nodes) node.worksForMs = 300;
     const [startedAt, refusedAt] = [cluster.time.now, [] as number[]];
     const keepCalling = async (key: string) => {
@@ -132,7 +132,7 @@ describe('many calls at once', () => {
     expect(Math.max(...refusedAt)).toBeLessThan(9500);
   });
 
-  it('let the event loop turn although their callers repeat each refusal at once', async () => {
+  it('let the event loop turn although their callers retry each refusal at once', async () => {
     for (const node of cluster.nodes) node.worksForMs = 300;
     let tries = 0;
     const insist = async (key: string) => {
@@ -142,7 +142,7 @@ describe('many calls at once', () => {
     expect(tries).toBeLessThan(10_000);
   });
 
-  it('of writes do not hold back a later read', async () => {
+  it('do not delay a later read behind all queued writes', async () => {
     const fake = new FakeCluster();
     const keyspace = (await fake.connect()).keyspace();
     let written = 0;
@@ -154,7 +154,7 @@ describe('many calls at once', () => {
     await fake.settle(writes);
   });
 
-  it('are not sent too late because their program was busy', async () => {
+  it('fail as BUSY instead of being sent too late after the program was blocked', async () => {
     for (const node of cluster.nodes) node.worksForMs = 100;
     const calls = Array.from({ length: 100 }, (_, n) => values.set(`${n}`, n, { timeoutMs: 1000 }));
     await cluster.time.pass(50);
@@ -162,7 +162,7 @@ describe('many calls at once', () => {
     expect(await outcomes(calls)).toEqual({ done: 64, BUSY: 36 });
   });
 
-  it('wait a minute at the most before their time counts', async () => {
+  it('wait at most a minute for busy nodes before their default timeout counts', async () => {
     cluster.everywhere(refuse('BUSY'));
     const startedAt = cluster.time.now;
     expect(await cluster.failure(values.set('a', 1))).toMatchObject({ code: 'BUSY', outcome: 'rejected' });
@@ -207,7 +207,7 @@ describe('many calls at once', () => {
     expect(cluster.time.now - startedAt).toBeLessThan(300);
   });
 
-  it('of atomic changes are not sent twice to nodes that need a moment for their first answer', async () => {
+  it('that are atomic changes are not sent twice to nodes whose first answer is slow', async () => {
     cluster.further.push({ ...cluster.topology().keyspaces[0]!, id: 2, name: 'strong', mode: 'strong', sloppy: false });
     const strong = (await cluster.connect()).keyspace('strong');
     for (const node of cluster.nodes) node.worksForMs = 120;
@@ -217,7 +217,7 @@ describe('many calls at once', () => {
     expect(cluster.nodes.flatMap((node) => node.got('atomic-change'))).toHaveLength(60);
   });
 
-  it('of atomic changes leave a frozen node once the next one has answered a ping', async () => {
+  it('that are atomic changes leave a frozen node once the next node has answered a ping', async () => {
     cluster.further.push({ ...cluster.topology().keyspaces[0]!, id: 2, name: 'strong', mode: 'strong', sloppy: false });
     const strong = (await cluster.connect()).keyspace('strong');
     cluster.everywhere(refuse('FORBIDDEN'));
@@ -241,7 +241,7 @@ describe('many calls at once', () => {
     expect(await outcomes([values.set('a', 1), values.set('other', 1)])).toEqual({ done: 2 });
   });
 
-  it('are not repeated at other nodes for two seconds of silence, while the nodes refuse other calls as busy', async () => {
+  it('are not hedged during two seconds of silence, if the nodes recently refused calls as busy', async () => {
     const [written, busy] = [writeReply(cluster, 'applied'), refuse('BUSY')];
     cluster.everywhere(busy);
     await outcomes([values.set('a', 1, { timeoutMs: 100 })]);
@@ -278,7 +278,7 @@ describe('many calls at once', () => {
     expect(asked() - before).toBe(1);
   });
 
-  it('do not wait for nodes that are silent', async () => {
+  it('fail after about two timeouts at most if all nodes are silent', async () => {
     cluster.everywhere(() => 'silence');
     const startedAt = cluster.time.now;
     const { done } = await outcomes(Array.from({ length: 60 }, (_, n) => values.set(`${n}`, large)));
@@ -286,7 +286,7 @@ describe('many calls at once', () => {
     expect(cluster.time.now - startedAt).toBeLessThanOrEqual(10_200);
   });
 
-  it('ask few other nodes early where all are silent: they may have too much to do', async () => {
+  it('rarely hedge if all nodes are silent, because the nodes may be overloaded', async () => {
     cluster.everywhere(() => 'silence');
     for (let round = 0; round < 10; round += 1) {
       await outcomes(Array.from({ length: 30 }, (_, n) => values.get(`${n}`, { timeoutMs: 300 })));
@@ -294,7 +294,7 @@ describe('many calls at once', () => {
     expect(cluster.nodes.flatMap((node) => node.got('get')).length).toBeLessThanOrEqual(300 + 10 + 0.05 * 300);
   });
 
-  it('are fewer at a time where most run out of their time, however short that is', async () => {
+  it('get a lower send limit if most of them time out, however short the timeout is', async () => {
     cluster.everywhere(() => 'silence');
     const asked = (): number => cluster.nodes.flatMap((node) => node.got('get')).length;
     const rounds: number[] = [];
@@ -307,7 +307,7 @@ describe('many calls at once', () => {
     expect(rounds[4]).toBeLessThan(32);
   });
 
-  it('stay many where they go far from node to node, though others are answered at once', async () => {
+  it('keep a high send limit if writes are always slow, although reads are answered at once', async () => {
     const [empty, written] = [found(cluster, 'text/plain', new Uint8Array(0)), writeReply(cluster, 'applied')];
     cluster.everywhere((message, node) => {
       node.worksForMs = message.type === 'put' ? 300 : 0;
@@ -319,7 +319,7 @@ describe('many calls at once', () => {
     expect(cluster.time.now - startedAt).toBeLessThan(2000);
   });
 
-  it('are stamped when they leave, in the order of the calls for a key', async () => {
+  it('are stamped when they are sent, in call order for each key', async () => {
     for (const node of cluster.nodes) node.worksForMs = 2000;
     const calls = Array.from({ length: 30 }, () => values.set('a', large));
     const results = await cluster.settle(Promise.all(calls));
@@ -329,7 +329,7 @@ describe('many calls at once', () => {
     expect(Math.max(...stamped) - Math.min(...stamped)).toBeGreaterThan(4000);
   });
 
-  it('are refused where more than 256 MiB would wait, and the others are done', async () => {
+  it('fail with QUEUE_FULL if more than 256 MiB would wait, and the earlier calls succeed', async () => {
     const many = Array.from({ length: 150 }, (_, n) => values.set(`${n}`, large));
     const { done = 0, QUEUE_FULL: refused = 0 } = await outcomes(many);
     expect(done + refused).toBe(150);

@@ -37,7 +37,7 @@ describe('a call to a keyspace that is not known yet', () => {
     cluster.node(2).isDumb = true;
   });
 
-  it.each(calls)('ends by its deadline: %s', async (_, call, outcome) => {
+  it.each(calls)('fails with TIMEOUT at its deadline: %s', async (_, call, outcome) => {
     const startedAt = cluster.time.now;
     const error = await cluster.failure(call({ timeoutMs: 200 }));
     expect(error).toMatchObject({ code: 'TIMEOUT', outcome, retryable: true });
@@ -46,7 +46,7 @@ describe('a call to a keyspace that is not known yet', () => {
     await cluster.time.pass(4000);
   });
 
-  it.each(calls)('ends when its signal says so: %s', async (_, call, outcome) => {
+  it.each(calls)('fails with ABORTED when its signal aborts: %s', async (_, call, outcome) => {
     const abort = new AbortController();
     const startedAt = cluster.time.now;
     cluster.time.set(10, () => abort.abort(new Error('enough')));
@@ -56,25 +56,31 @@ describe('a call to a keyspace that is not known yet', () => {
     await cluster.time.pass(4000);
   });
 
-  it.each(calls)('sends nothing when its signal or its timeout forbids: %s', async (_, call, outcome) => {
-    const before = asked();
-    const signal = AbortSignal.abort('enough');
-    expect(await cluster.failure(call({ signal }))).toMatchObject({ code: 'ABORTED', outcome, cause: 'enough' });
-    expect(await cluster.failure(call({ timeoutMs: 0 }))).toMatchObject({ code: 'INVALID_TIMEOUT', outcome });
-    await cluster.time.pass(10);
-    expect(asked()).toBe(before);
-  });
+  it.each(calls)(
+    'sends nothing if its signal is already aborted or its timeout is invalid: %s',
+    async (_, call, outcome) => {
+      const before = asked();
+      const signal = AbortSignal.abort('enough');
+      expect(await cluster.failure(call({ signal }))).toMatchObject({ code: 'ABORTED', outcome, cause: 'enough' });
+      expect(await cluster.failure(call({ timeoutMs: 0 }))).toMatchObject({ code: 'INVALID_TIMEOUT', outcome });
+      await cluster.time.pass(10);
+      expect(asked()).toBe(before);
+    },
+  );
 
-  it.each(calls)('ends when the client is closed, before or meanwhile: %s', async (_, call, outcome) => {
-    const error = cluster.failure(call({}));
-    cluster.time.set(10, () => void kv.close());
-    expect(await error).toMatchObject({ code: 'CLOSED', outcome, retryable: false });
-    expect(await cluster.failure(call({}))).toMatchObject({ code: 'CLOSED', outcome });
-    await cluster.time.pass(10);
-    expect(cluster.time.pending).toBe(0);
-  });
+  it.each(calls)(
+    'fails with CLOSED if the client is closed before or during the call: %s',
+    async (_, call, outcome) => {
+      const error = cluster.failure(call({}));
+      cluster.time.set(10, () => void kv.close());
+      expect(await error).toMatchObject({ code: 'CLOSED', outcome, retryable: false });
+      expect(await cluster.failure(call({}))).toMatchObject({ code: 'CLOSED', outcome });
+      await cluster.time.pass(10);
+      expect(cluster.time.pending).toBe(0);
+    },
+  );
 
-  it('takes nothing from others that wait for the same keyspace', async () => {
+  it('can be aborted without affecting other calls that wait for the same keyspace', async () => {
     const abort = new AbortController();
     const ended = cluster.failure(orders.get('a', { signal: abort.signal }));
     const other = orders.get('a');
@@ -86,8 +92,8 @@ describe('a call to a keyspace that is not known yet', () => {
   });
 });
 
-describe('the time of a call', () => {
-  it('counts from its beginning, though it had to find its keyspace first', async () => {
+describe('the timeout of a call', () => {
+  it('includes the time to find the keyspace', async () => {
     addOrders();
     for (const node of cluster.nodes) node.isDumb = true;
     cluster.everywhere(() => 'silence');
@@ -101,7 +107,7 @@ describe('the time of a call', () => {
     expect(Math.max(...told)).toBeLessThanOrEqual(500);
   });
 
-  it('counts from its beginning, though a schema took some of it', async () => {
+  it('includes the time that the schema takes', async () => {
     cluster.everywhere(() => 'silence');
     const validate = (value: unknown): Promise<{ value: unknown }> =>
       new Promise((resolve) => cluster.time.set(400, () => resolve({ value })));

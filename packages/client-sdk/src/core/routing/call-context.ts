@@ -5,10 +5,10 @@ import { KvError } from '../values/errors.ts';
 import { type CallOptions, checkTimeout } from '../values/options.ts';
 import { onAbort } from './signals.ts';
 
-/** The longest wait while nodes only refuse. Higher: a call outlasts longer overloads. Lower: its caller learns of them sooner. */
+/** The longest wait while nodes only refuse. With a higher value a call survives longer overloads, but its caller learns of them later. */
 const maxQueuedMs = 60_000;
 
-/** A write starts only with this multiple of the time that writes take. With less, it may end as unknown. */
+/** A write starts only if it has this multiple of the usual write time left. With less time, it may end as unknown. */
 const writeTimeFactor = 2;
 
 export class CallContext {
@@ -23,7 +23,7 @@ export class CallContext {
   #neededMs: number;
   /** The time that the call may still wait for busy nodes without using up its timeout. */
   #freeMs: number;
-  /** Waiting is accounted for up to this moment. */
+  /** The moment up to which waiting time has been credited to the deadline. */
   #knownTo: number;
 
   constructor(now: number, { timeoutMs, signal }: CallTime, defaultMs: number, traceparent?: string) {
@@ -86,7 +86,7 @@ export class CallClock {
   /** The calls that began in this turn of the event loop. */
   #begun: CallContext[] = [];
 
-  /** @param defaultMs the timeout of calls that give none */
+  /** @param defaultMs the timeout of calls that set no timeout */
   constructor(ports: Pick<ClientPorts, 'clock' | 'timers'>, defaultMs: number) {
     this.#ports = ports;
     this.#defaultMs = defaultMs;
@@ -121,7 +121,7 @@ interface WaitedFor<Result> {
   readonly waited: Promise<Result>;
   /** The subject of the wait, for the message of a timeout. */
   readonly question: string;
-  /** Default: a node. */
+  /** The party that is awaited, for the message of a timeout. Default: a node. */
   readonly asked?: 'node' | 'function' | 'schema';
 }
 

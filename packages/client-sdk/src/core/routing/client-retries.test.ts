@@ -13,7 +13,7 @@ beforeEach(async () => {
   values = kv.keyspace();
 });
 
-/** The outcomes of writes that are more at once than any node is sent, all of which fail. */
+/** Sends more large writes at once than the nodes' windows hold, and returns the outcomes of their errors. */
 async function burst(timeoutMs: number): Promise<unknown[]> {
   const large = new Uint8Array(2 * 1024 * 1024);
   const calls = Array.from({ length: 20 }, (_, n) => values.set(`${n}`, large, { timeoutMs }));
@@ -88,17 +88,26 @@ describe('a write that is tried again', () => {
   it.each([
     ['may have happened', 'break', true],
     ['was refused', 'BUSY', undefined],
-  ] as const)('marks the retry of an atomic change only if it is in doubt: it %s', async (_, first, retry) => {
-    cluster.further.push({ ...cluster.topology().keyspaces[0]!, id: 2, name: 'strong', mode: 'strong', sloppy: false });
-    const strong = (await cluster.connect()).keyspace('strong');
-    const marks: unknown[] = [];
-    cluster.everywhere((message, node) => {
-      marks.push('retry' in message ? message.retry : undefined);
-      return marks.length === 1 && first === 'break' ? first : refuse('BUSY')(message, node);
-    });
-    await cluster.failure(strong.atomic().set('a', 'x').commit({ timeoutMs: 500 }));
-    expect(marks.slice(0, 2)).toEqual([undefined, retry]);
-  });
+  ] as const)(
+    'marks the retry of an atomic change only if the first attempt is in doubt: the attempt %s',
+    async (_, first, retry) => {
+      cluster.further.push({
+        ...cluster.topology().keyspaces[0]!,
+        id: 2,
+        name: 'strong',
+        mode: 'strong',
+        sloppy: false,
+      });
+      const strong = (await cluster.connect()).keyspace('strong');
+      const marks: unknown[] = [];
+      cluster.everywhere((message, node) => {
+        marks.push('retry' in message ? message.retry : undefined);
+        return marks.length === 1 && first === 'break' ? first : refuse('BUSY')(message, node);
+      });
+      await cluster.failure(strong.atomic().set('a', 'x').commit({ timeoutMs: 500 }));
+      expect(marks.slice(0, 2)).toEqual([undefined, retry]);
+    },
+  );
 
   it('is not sent after its deadline if the process was blocked during the backoff', async () => {
     cluster.everywhere(refuse('NOT_READY'));
@@ -119,7 +128,7 @@ describe('a write that is tried again', () => {
     expect(error).toMatchObject({ code: 'BUSY', outcome: 'rejected' });
   });
 
-  it('waits before it goes to another node when one is busy, and ends as BUSY where all are until the end', async () => {
+  it('backs off after a busy node, and fails as BUSY if all nodes stay busy', async () => {
     cluster.node(0).behaviour = refuse('BUSY');
     cluster.node(1).behaviour = refuse('BUSY');
     cluster.node(2).behaviour = refuse('BUSY');
@@ -142,7 +151,7 @@ describe('a write that is tried again', () => {
     });
   });
 
-  it('that waits in the queue for half of its time ends as BUSY, and never leaves', async () => {
+  it('fails as BUSY without being sent after half of its timeout in the queue', async () => {
     cluster.everywhere(() => 'silence');
     const others = burst(100);
     await cluster.time.pass(10);
@@ -155,7 +164,7 @@ describe('a write that is tried again', () => {
     expect(keys).not.toContain('a');
   });
 
-  it('is not begun again in the second half of its time where a node is busy', async () => {
+  it('is not resent to busy nodes in the second half of its timeout', async () => {
     cluster.everywhere(refuse('BUSY'));
     const startedAt = cluster.time.now;
     const error = await cluster.failure(values.set('a', 'x', { timeoutMs: 4000 }));
@@ -174,7 +183,7 @@ describe('a write that is tried again', () => {
     expect(error).toMatchObject({ code: 'BUSY', outcome: 'rejected' });
   });
 
-  it('is rejected by a node that uses all of its time, because the node gets a shorter one', async () => {
+  it('is rejected, not unknown, if a node uses all its time, because the node gets a shorter deadline', async () => {
     cluster.everywhere((message, node) => {
       node.worksForMs = node.received.at(-1)!.header.deadlineMs;
       return writeReply(cluster, 'rejected', { reason: 'deadline' })(message, node);
@@ -182,7 +191,7 @@ describe('a write that is tried again', () => {
     expect(await cluster.failure(values.set('a', 'x', { timeoutMs: 70 }))).toMatchObject({ outcome: 'rejected' });
   });
 
-  it('reaches a node that never answered what filled its window, over a new link', async () => {
+  it('uses a new link to a node whose window is full of unanswered requests', async () => {
     cluster.everywhere(() => 'silence');
     await cluster.settle(burst(1000));
     cluster.everywhere(writeReply(cluster, 'applied'));
@@ -192,7 +201,7 @@ describe('a write that is tried again', () => {
     expect(cluster.dials.length).toBeGreaterThan(dialed);
   });
 
-  it('reaches nodes over new links where the old ones are dead, though they were never closed', async () => {
+  it('uses new links if the old links are dead but were never closed', async () => {
     cluster.everywhere(() => 'silence');
     expect((await cluster.failure(values.set('a', 'x'))).code).toBe('WRITE_UNKNOWN');
     cluster.everywhere(writeReply(cluster, 'applied'));
@@ -202,7 +211,7 @@ describe('a write that is tried again', () => {
     expect(cluster.dials.length).toBeGreaterThan(dialed);
   });
 
-  it('asks the next node when one is silent, and takes the answer of whichever is first', async () => {
+  it('hedges to the next node if the first node is silent, and uses the first answer', async () => {
     cluster.everywhere((message, node) =>
       firstAsked(node) ? 'silence' : writeReply(cluster, 'applied')(message, node),
     );
@@ -212,7 +221,7 @@ describe('a write that is tried again', () => {
     expect(cluster.time.now - startedAt).toBeLessThan(90);
   });
 
-  it('rides out a silent node though its signal aborts soon', async () => {
+  it('hedges past a silent node before a signal aborts it after 300 ms', async () => {
     cluster.everywhere((message, node) =>
       firstAsked(node) ? 'silence' : writeReply(cluster, 'applied')(message, node),
     );
@@ -232,7 +241,7 @@ describe('a write that is tried again', () => {
     expect(putVersions(cluster)).toHaveLength(before + 12);
   });
 
-  it('asks no second node for a quarter of its time while the first one answers others: it is busy, not silent', async () => {
+  it('does not hedge for a quarter of its timeout while its node answers other requests', async () => {
     const empty = found(cluster, 'text/plain', new Uint8Array(0));
     cluster.everywhere((message, node) => (message.type === 'get' ? empty(message, node) : 'silence'));
     for (let ms = 0; ms < 4000; ms += 50) cluster.time.set(ms, () => void values.get('a'));
@@ -241,7 +250,7 @@ describe('a write that is tried again', () => {
     expect(putVersions(cluster)).toHaveLength(1);
   });
 
-  it('asks no second node at all while the first one answers others, and refuses some as busy', async () => {
+  it('never hedges while its node answers other requests and refuses some as busy', async () => {
     const empty = found(cluster, 'text/plain', new Uint8Array(0));
     let gets = 0;
     const read: Behaviour = (...given) => ((gets += 1) % 10 === 0 ? refuse('BUSY') : empty)(...given);
@@ -251,7 +260,7 @@ describe('a write that is tried again', () => {
     expect(putVersions(cluster)).toHaveLength(1);
   });
 
-  it('does not wait again for a node that was silent, until that node says something', async () => {
+  it('avoids a node that was silent until that node answers again', async () => {
     cluster.everywhere((message, node) =>
       node === asked[0] || firstAsked(node) ? 'silence' : writeReply(cluster, 'applied')(message, node),
     );
@@ -261,7 +270,7 @@ describe('a write that is tried again', () => {
     expect(cluster.time.now - startedAt).toBeLessThan(500);
   });
 
-  it('is unknown when one node may have done it, whatever the others say', async () => {
+  it('is unknown if one node may have applied it, even if the other nodes reject it', async () => {
     cluster.everywhere((message, node) =>
       firstAsked(node) ? 'break' : writeReply(cluster, 'rejected')(message, node),
     );
@@ -279,7 +288,7 @@ describe('a write that is tried again', () => {
     expect(putVersions(cluster).length).toBeLessThan(30);
   });
 
-  it('is made once the cluster is back, however often it was refused until then', async () => {
+  it('succeeds once the cluster is back, however often it was refused until then', async () => {
     cluster.everywhere(refuse('NOT_READY'));
     cluster.time.set(4000, () => cluster.everywhere(writeReply(cluster, 'applied')));
     const startedAt = cluster.time.now;
@@ -317,7 +326,7 @@ describe('a write that is tried again', () => {
   });
 
   it.each(['VALUE_TOO_LARGE', 'NOT_SUPPORTED', 'INVALID_CONTENT_TYPE'] as const)(
-    'is not tried elsewhere after %s',
+    'is not retried at another node after %s',
     async (code) => {
       cluster.everywhere(refuse(code));
       const error = await cluster.failure(values.set('a', 'x'));
@@ -326,13 +335,13 @@ describe('a write that is tried again', () => {
     },
   );
 
-  it('keeps its version when one node may have taken it before another found it ahead', async () => {
+  it('keeps its version after STAMP_TOO_FAR_AHEAD if an earlier attempt may have been applied', async () => {
     cluster.everywhere((message, node) => (firstAsked(node) ? 'break' : refuse('STAMP_TOO_FAR_AHEAD')(message, node)));
     expect(await cluster.failure(values.set('a', 1))).toMatchObject({ code: 'WRITE_UNKNOWN' });
     expect(new Set(putVersions(cluster).map((version) => JSON.stringify(version))).size).toBe(1);
   });
 
-  it('of a delete is stamped and retried like any other', async () => {
+  it('keeps its version if it is a delete', async () => {
     breakFirst(1);
     expect((await cluster.settle(values.delete('a'))).outcome).toBe('applied');
     const stamps = cluster.nodes.flatMap((node) => node.got('delete').map(({ version }) => JSON.stringify(version)));
@@ -374,7 +383,7 @@ describe('a write that one node refuses while another has not answered yet', () 
     expect(putVersions(cluster)).toHaveLength(2);
   });
 
-  it('goes on after BUSY if the other node stays silent', async () => {
+  it('is retried after BUSY if the other node stays silent', async () => {
     cluster.everywhere((message, node) => {
       if (firstAsked(node)) node.worksForMs = 60_000;
       return (asked.length === 2 ? refuse('BUSY') : writeReply(cluster, 'applied'))(message, node);

@@ -1,4 +1,4 @@
-/** A node answers this client, but is cut off from the replicas of some keys. */
+/** Tests a node that answers this client, but is cut off from the replicas of some keys. */
 import { expect, it } from 'vitest';
 import { writeReply } from '../../testing/fake-answers.ts';
 import { FakeCluster } from '../../testing/fake-cluster.ts';
@@ -14,7 +14,7 @@ async function start(nodes: number) {
 }
 
 it.each([1, 3])(
-  'a write that is stuck at %i nodes, which answer other requests, succeeds at the next',
+  'a write that is stuck at %i nodes, which answer other requests, succeeds at the next node',
   async (count) => {
     const { cluster, kv, pause } = await start(4);
     const values = kv.keyspace();
@@ -53,7 +53,7 @@ it('a large write is not repeated while it may still be crossing a narrow link b
   expect(cluster.nodes.flatMap((node) => node.got('put'))).toHaveLength(1);
 });
 
-it('a sibling write that lacks links goes to a node that is no replica only if the client misses a replica', async () => {
+it('a sibling write with too few replicas goes to a non-replica node only if the client cannot reach a replica', async () => {
   const { cluster, kv } = await start(4);
   const values = kv.keyspace('siblings');
   cluster.everywhere(writeReply(cluster, 'rejected', { reason: 'too-few-replicas' }));
@@ -80,7 +80,7 @@ it('a get whose answer arrives slowly is sent once, although its node has answer
   const values = (await cluster.settle(connectWith({ ...ports, transport }, 'kv://127.0.0.1:7400'))).keyspace();
   await cluster.settle(values.get('key'));
   const node = cluster.nodes.find((each) => each.got('get').length > 0)!;
-  // The answer to the put overtakes that to the get, which begins before an early hedge is due.
+  // The answer to the put overtakes the answer to the get, which begins to arrive before an early hedge is due.
   node.worksForMs = 1;
   slowFrom = time.now + 2.75;
   time.set(0.5, () => void values.set('key', 1));

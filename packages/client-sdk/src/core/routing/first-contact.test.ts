@@ -40,7 +40,7 @@ it('connect without a timeout fails once each address has failed after its looku
   expect(cluster.dials).toHaveLength(2);
 });
 
-describe('with an earlier answer of DNS', () => {
+describe('with a cached DNS answer', () => {
   const seed = 'kv://127.0.0.1:7400';
   const starts = {
     connect: (ports: ClientPorts, url: string) => connectWith(ports, url),
@@ -81,14 +81,14 @@ describe('with an earlier answer of DNS', () => {
     expect(dials[0]).toBe(dialMs);
   });
 
-  it('a first call with a short timeout waits for half of its own time', async () => {
+  it('a first call with a short timeout waits for DNS for half of that timeout', async () => {
     const cluster = new FakeCluster();
     const { ports, dials } = withLastAnswer(cluster, Infinity);
     await cluster.settle(createClientWith(ports, seed).keyspace().get('key', { timeoutMs: 1000 }));
     expect(dials[0]).toBe(500);
   });
 
-  it('a later address waits for half of the time that is left', async () => {
+  it('a later address waits for DNS for half of the remaining time', async () => {
     const cluster = new FakeCluster();
     cluster.stop(cluster.node(0));
     const { ports, dials } = withLastAnswer(cluster, Infinity);
@@ -104,7 +104,7 @@ describe('with an earlier answer of DNS', () => {
     expect([lookups, cluster.dials]).toEqual([[0, 2000], ['127.0.0.1:7400']]);
   });
 
-  it('connect waits only once for an address that it tries again', async () => {
+  it('connect waits for DNS only once for an address that it retries', async () => {
     const cluster = new FakeCluster();
     cluster.stop(cluster.node(0));
     const { ports, lookups, dials } = withLastAnswer(cluster, Infinity);
@@ -113,7 +113,7 @@ describe('with an earlier answer of DNS', () => {
     expect(dials.length).toBeGreaterThan(5);
   });
 
-  it('a client that knows its cluster dials without waiting', async () => {
+  it('a client that knows its cluster dials without waiting for DNS', async () => {
     const cluster = new FakeCluster();
     const { ports, lookups, dials } = withLastAnswer(cluster, Infinity);
     const kv = await cluster.settle(connectWith(ports, seed));
@@ -136,7 +136,7 @@ describe('the release in the hello', () => {
     expect([cluster.dials.length, cluster.node(0).received]).toEqual([1, []]);
   });
 
-  it('keeps requests from an older node among nodes of 0.10.0', async () => {
+  it('makes the client avoid an older node among nodes of 0.10.0', async () => {
     const cluster = new FakeCluster();
     for (const node of cluster.nodes) node.release = { features: allFeatures, highestProtocol: 10 };
     cluster.node(0).release = before10;
@@ -145,7 +145,7 @@ describe('the release in the hello', () => {
     expect(cluster.node(0).received).toEqual([]);
   });
 
-  it('of the client is this release', async () => {
+  it('is the current release in the hello of the client', async () => {
     const cluster = new FakeCluster();
     await cluster.connect();
     expect(cluster.node(0).hellos.map(releaseOf)).toEqual([thisRelease]);

@@ -93,7 +93,7 @@ interface Schedule {
   readonly startWithinMs: number;
   /** How long an address that has failed is tried again. */
   readonly retryForMs: number;
-  /** The time for everything. Default: until each address has failed. */
+  /** The limit for all attempts together. Default: until each address has failed. */
   readonly limitMs?: number;
 }
 

@@ -60,17 +60,21 @@ export interface QuickReplicas {
   asEarlyHedge(message: Message): Message;
 }
 
-/** Higher: a silent node costs more of a call's time. Lower: short pauses, as for garbage collection, cause hedges. */
+/**
+ * With a higher value, a silent node costs more of a call's time. With a lower value, short pauses such as garbage collection cause hedges.
+ */
 const minHedgeDelayMs = 75;
 export const maxHedgeDelayMs = 1000;
-/** A node that alone ignores a ping is unresponsive after this many hedge delays. */
+/** If only this node ignores a ping, it counts as unresponsive after this many hedge delays. */
 const delaysIfAlone = 3;
 /** The node also gets this multiple of the next node's delay: if all nodes are starved, the next one may answer first by chance. */
 const starvedFactor = 4;
 const maxStarvedMs = 2 * maxHedgeDelayMs;
-/** A request may be stuck at each of three replicas, and still has the time for a node that reaches them. */
+/**
+ * An attempt is stuck after this share of the time. So a request can be stuck at three replicas, and still try a node that reaches them.
+ */
 const stuckShare = 1 / 4;
-/** A large write may still be on its way between the nodes, over a link as narrow as this. A second one would only slow it down. */
+/** The slowest link between nodes that is assumed. A large write may still be crossing it, and a second copy would only slow it down. */
 const narrowLinkBytesPerMs = 50;
 const never = Number.POSITIVE_INFINITY;
 
@@ -127,7 +131,7 @@ export class Hedge {
     this.#lateCheckAt = this.#silenceCheckAt = this.#stuckCheckAt = never;
   }
 
-  /** True if the request must go to another node too. */
+  /** True if the attempt is stuck, so that the request must also go to another node. */
   isStuck(now: number): boolean {
     if (this.#stuckCheckAt > now || this.#attempt === undefined) return false;
     const { session, askedAt } = this.#attempt;
@@ -188,7 +192,7 @@ export class Hedge {
     return this.#pingedAt !== never && heardAt <= this.#pingedAt;
   }
 
-  /** How long the node may be silent, once it has had its ping. */
+  /** Returns how long the node may be silent after it was pinged. */
   #limitMs({ session, askedAt }: WatchedAttempt, now: number): number {
     const { peers, queue } = this.#dependencies;
     const other = this.#other?.isOpen === true ? this.#other : undefined;
@@ -198,7 +202,7 @@ export class Hedge {
     const isLate = this.#lateCheckAt <= nextHedgeCheck(askedAt, now);
     const usualMs = isAlone && !isOtherSilent && !isLate ? delaysIfAlone * this.#delayMs : maxHedgeDelayMs;
     const ownDelayMs = queue.isOverloaded(now) && !isAlone ? maxStarvedMs : session.delayMs;
-    // Only a costly request waits for a node that alone is starved. A cheap one would just miss its deadline there.
+    // Only a costly request waits for a node that is the only starved one. A cheap request would just miss its deadline there.
     const isCostly = this.#request.rules?.isCostly === true;
     const starvedMs = starvedFactor * Math.max((other ?? session).delayMs, isCostly ? ownDelayMs : 0);
     return Math.min(maxHedgeDelayMs, usualMs) + Math.min(maxStarvedMs, starvedMs);

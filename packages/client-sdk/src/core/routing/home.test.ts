@@ -24,7 +24,7 @@ async function connect(target: string | ConnectOptions): Promise<void> {
   kv = await cluster.settle(connectWith(cluster.ports, target));
 }
 
-/** Sends requests for some seconds, and returns the data centres that get the last ones. */
+/** Sends requests for 15 seconds, and returns the data centres that receive the last 20 requests. */
 async function used(type: 'get' | 'changes' = 'get'): Promise<string> {
   const counts = () => cluster.nodes.map((node) => node.got(type).length);
   let before = counts();
@@ -71,37 +71,40 @@ describe('the data centre of a client', () => {
     await expect(connect(target as string)).rejects.toMatchObject({ code: 'INVALID_TARGET' });
   });
 
-  it('is that of its first node, with a warning, until the named one exists', async () => {
+  it('is the data centre of its first node, with a warning, until the named data centre exists', async () => {
     await connect(`kv://${berlin}?data-centre=lyon`);
     expect([await used(), cluster.warnings[0]]).toEqual(['berlin', 'KV_UNKNOWN_DATA_CENTRE']);
     rename('paris', 'lyon');
     expect(await used()).toBe('lyon');
   });
 
-  it.each(['', '?data-centre=paris'])('follows a new name (%s)', async (query) => {
+  it.each(['', '?data-centre=paris'])('stays the same when it is renamed (%s)', async (query) => {
     await connect(`kv://${query ? berlin : paris}${query}`);
     rename('paris', 'lyon');
     expect(await used()).toBe('lyon');
   });
 
-  it('follows nodes that get their first name', async () => {
+  it('stays the same when its nodes first get a data centre name', async () => {
     for (const node of nodesIn('paris')) node.dataCentre = undefined;
     await connect(`kv://${paris}`);
     rename(undefined, 'lyon');
     expect(await used()).toBe('lyon');
   });
 
-  it.each([paris, 'alias:7400'])('is that of the first node %s once it has started and caught up', async (first) => {
-    const { route } = cluster;
-    cluster.route = (address) => route(address === 'alias:7400' ? paris : address);
-    stop('paris');
-    await connect(`kv://${first},${berlin}`);
-    expect(await used()).toBe('berlin');
-    start(nodesIn('paris'), false);
-    expect(await used()).toBe('berlin');
-    start(nodesIn('paris'), true);
-    expect(await used()).toBe('paris');
-  });
+  it.each([paris, 'alias:7400'])(
+    'is the data centre of the first node %s once that data centre has started and caught up',
+    async (first) => {
+      const { route } = cluster;
+      cluster.route = (address) => route(address === 'alias:7400' ? paris : address);
+      stop('paris');
+      await connect(`kv://${first},${berlin}`);
+      expect(await used()).toBe('berlin');
+      start(nodesIn('paris'), false);
+      expect(await used()).toBe('berlin');
+      start(nodesIn('paris'), true);
+      expect(await used()).toBe('paris');
+    },
+  );
 });
 
 describe('a client whose data centre fails', () => {
@@ -124,7 +127,7 @@ describe('a client whose data centre fails', () => {
     expect(await used()).toBe('berlin');
   });
 
-  it('returns when most nodes there have caught up, and all that answer', async () => {
+  it('returns home when a majority of the home nodes has caught up, including all nodes that answer', async () => {
     const [first, second, third] = nodesIn('paris') as [FakeNode, FakeNode, FakeNode];
     stop('paris');
     await used();
@@ -148,7 +151,7 @@ describe('a client whose data centre fails', () => {
     expect(await used()).toBe('paris');
   });
 
-  it('takes its watches back home', async () => {
+  it('moves its watches back to its own data centre', async () => {
     const usual = cluster.node(0).behaviour;
     const reply = { type: 'changes-reply', watcher: 1, sent: 1, states: [], stalled: false } as const;
     cluster.everywhere((message, node) => (message.type === 'changes' ? reply : usual(message, node)));
@@ -161,7 +164,7 @@ describe('a client whose data centre fails', () => {
   });
 });
 
-it('a watch at a local level that has left the last node of its data centre returns with the other nodes', async () => {
+it('a watch at a local level leaves a data centre with one live node, and returns when the other nodes are back', async () => {
   cluster.keyspace = { readLevel: 'local-quorum' };
   await connect(`kv://${paris}`);
   const usual = cluster.node(0).behaviour;
@@ -179,7 +182,7 @@ it('a watch at a local level that has left the last node of its data centre retu
   expect(await used('changes')).toBe('paris');
 });
 
-it('a client of a single data centre asks nothing more after an outage', async () => {
+it('a client of a single data centre sends no catch-up requests after an outage', async () => {
   for (const node of cluster.nodes) node.dataCentre = 'paris';
   await connect(`kv://${paris}`);
   stop('paris');

@@ -19,7 +19,7 @@ export interface HomeDependencies {
   readonly target: Pick<Target, 'nodes' | 'dataCentre'>;
   readonly peers: Pick<Peers, 'at'>;
   readonly stamp: () => Stamp;
-  /** Is called with the last topology when the client must use another data centre. */
+  /** Called with the last topology when the client must use another data centre. */
   readonly learn: (state: TopologyState) => void;
 }
 
@@ -32,7 +32,7 @@ interface Site {
   readonly rank: number;
 }
 
-/** While the client is away, it asks its home this often. */
+/** While the client uses another data centre, it asks this often whether its home has caught up. */
 const askEveryMs = 1000;
 
 export class Home {
@@ -45,7 +45,7 @@ export class Home {
   #site: Site | undefined;
   /** The data centre that gets the requests. */
   #used: string | undefined;
-  /** Set while the client is away. It has the sessions whose node has caught up, or has not answered yet. */
+  /** Set while the client is away from home. Marks the sessions whose node has caught up, or was asked and has not answered yet. */
   #answers: WeakMap<Session, 'caught-up' | 'asked'> | undefined;
   #askedAt = Number.NEGATIVE_INFINITY;
 
@@ -71,7 +71,7 @@ export class Home {
     if (this.#state !== undefined && this.#choose() !== this.#used) this.#dependencies.learn(this.#state);
   }
 
-  /** Call it for each frame, so that an idle client sends nothing. */
+  /** Called for each received frame. No timer drives these checks, so an idle client sends nothing. */
   heard(): void {
     if (this.#answers === undefined) return;
     const now = this.#dependencies.ports.clock.monotonicMs();
@@ -82,8 +82,9 @@ export class Home {
   }
 
   /**
-   * True if a watcher at this address must return to the data centre that gets the requests. It left while too few nodes there were up,
-   * and would now stop in a cut. Without a local read level it may have left because only the other side has a majority.
+   * True if a watcher at this address must return to the data centre that gets the requests. It left while too few nodes there were up, and
+   * would now stall in a network partition. Without a local read level it stays, because it may have left for the only side with a
+   * majority.
    */
   callsBack(address: string | undefined, keyspace: string): boolean {
     const used = this.#used;
@@ -113,7 +114,7 @@ export class Home {
     for (const [rank, member] of seeds.entries()) if (member !== undefined) note(target.nodes[rank] ?? '', member);
     for (const member of members) note(member.address, member);
     if (site !== undefined && before !== undefined && ![...site.members].some((id) => before.members.has(id))) {
-      // A home that appears late may have just started. One that replaces a removed home already has the requests.
+      // A home that appears late may have just started, and must catch up. A home that replaces a removed home already gets the requests.
       this.#answers = site.rank < before.rank ? new WeakMap() : undefined;
     }
     if (target.dataCentre !== undefined && target.dataCentre !== site?.name) {
@@ -154,7 +155,7 @@ export class Home {
     return largerThan(1) ?? largerThan(0) ?? usable[0] ?? home;
   }
 
-  /** True if requests have found no node there. One request tries only some nodes of a large data centre. */
+  /** True if requests reached no node of this data centre. A few failures suffice, because one request tries only some nodes. */
   #hasFailed(name: string | undefined): boolean {
     const peers = this.#peersIn(name);
     if (peers.some(({ state }) => state === 'up')) return false;
@@ -163,7 +164,7 @@ export class Home {
     return failed.size >= Math.min(maxMembers, new Set(members?.values()).size);
   }
 
-  /** True if most nodes at home have caught up, and so have all that answer. */
+  /** True if a majority of the home nodes is up, and all home nodes that are up have caught up. */
   #hasCaughtUp(): boolean {
     const answers = this.#answers;
     if (answers === undefined || this.#site === undefined) return false;

@@ -18,7 +18,7 @@ beforeEach(async () => {
   orders = kv.keyspace('orders');
 });
 
-/** Drops the keyspace, and makes it again under this id if there is one. */
+/** Drops the keyspace, and creates it again with this id unless the id is undefined. */
 function renew(id: number | undefined, more: Partial<TopologyKeyspace> = {}): void {
   const [first] = cluster.topology().keyspaces;
   cluster.epoch += 1;
@@ -31,7 +31,7 @@ function renew(id: number | undefined, more: Partial<TopologyKeyspace> = {}): vo
   });
 }
 
-/** Makes the keyspace again. Only the node that gets the next request has heard of that, and it answers later than the others. */
+/** Creates the keyspace again. Only the node that gets the next request knows the new topology, and it answers later than the others. */
 function renewAtFirstNode(): void {
   const staleTopology = cluster.topology();
   renew(3);
@@ -84,8 +84,8 @@ const calls: readonly [string, Partial<TopologyKeyspace>, () => Promise<unknown>
   ['update', { conflict: 'siblings' }, () => orders.update('a', () => 1)],
 ];
 
-describe('a keyspace that was dropped and made again', () => {
-  it.each(calls)('is found by the call that met it: %s in one that is %o', async (_, kind, call) => {
+describe('a keyspace that was dropped and created again', () => {
+  it.each(calls)('is found by the call that used the old id: %s in a keyspace with %o', async (_, kind, call) => {
     renew(2, kind);
     await cluster.settle(kv.keyspaces.list());
     renew(3, kind);
@@ -95,7 +95,7 @@ describe('a keyspace that was dropped and made again', () => {
     expect(kv.cluster.epoch).toBe(cluster.epoch);
   });
 
-  it('is taken for what it is now', async () => {
+  it('is used with its new settings', async () => {
     renew(3, { conflict: 'siblings' });
     expect(await cluster.settle(orders.getEntry('a'))).toMatchObject({ found: false });
     expect(cluster.nodes.flatMap((node) => node.got('get-siblings'))).toHaveLength(1);
@@ -104,7 +104,7 @@ describe('a keyspace that was dropped and made again', () => {
     expect(cluster.nodes.flatMap((node) => node.got('change'))).toHaveLength(1);
   });
 
-  it('is written to by a call that has left the queue, though another one waits for the same key', async () => {
+  it('gets the restarted write at once, although a later write to the same key still waits for its schema', async () => {
     const later = (value: unknown) =>
       new Promise<{ value: unknown }>((resolve) => cluster.time.set(1000, () => resolve({ value })));
     const validate = (value: unknown) => (value === 'later' ? later(value) : { value });
@@ -125,7 +125,7 @@ describe('a keyspace that was dropped and made again', () => {
     expect(askedIds().sort()).toEqual([2, 3]);
   });
 
-  it('is found by a watch, though no node tells the new topology for a while', async () => {
+  it('is found by a watch, although all nodes report a stale topology for a while', async () => {
     const stale = cluster.topology();
     renew(3);
     for (const node of cluster.nodes) node.staleTopology = stale;
@@ -133,7 +133,7 @@ describe('a keyspace that was dropped and made again', () => {
     expect(await cluster.settle(orders.watch('a').next())).toMatchObject({ value: { found: false } });
   });
 
-  it('is looked for once in a call', async () => {
+  it('is looked up only once per call', async () => {
     renew(3);
     cluster.everywhere(refuse('UNKNOWN_KEYSPACE'));
     const error = await cluster.failure(orders.set('a', 1));
@@ -142,7 +142,7 @@ describe('a keyspace that was dropped and made again', () => {
     expect(askedIds().sort()).toEqual([2, 3]);
   });
 
-  it('is not written to where the one before may have been', async () => {
+  it('does not get a write that the old keyspace may have applied', async () => {
     renew(3);
     let tries = 0;
     cluster.everywhere((message, node) => {
@@ -153,7 +153,7 @@ describe('a keyspace that was dropped and made again', () => {
     expect(new Set(askedIds())).toEqual(new Set([2]));
   });
 
-  it('is found in the time of the call, or not at all', async () => {
+  it('is looked up only within the timeout of the call', async () => {
     renew(3);
     const startedAt = cluster.time.now;
     const refused = cluster.node(0).behaviour;
@@ -171,7 +171,7 @@ describe('a keyspace that was dropped and made again', () => {
 
 describe('a keyspace that was dropped', () => {
   it.each(calls.filter(([, kind]) => kind.mode === undefined))(
-    'is named: %s in one that is %o',
+    'is named in the UNKNOWN_KEYSPACE error: %s in a keyspace with %o',
     async (_, kind, call) => {
       renew(2, kind);
       await cluster.settle(kv.keyspaces.list());
@@ -183,8 +183,8 @@ describe('a keyspace that was dropped', () => {
   );
 });
 
-describe('what an update throws', () => {
-  it('is its own, though it speaks of an unknown keyspace', async () => {
+describe('an error from the function of an update', () => {
+  it('reaches the caller without a restart, even if it is UNKNOWN_KEYSPACE', async () => {
     renew(2, strong);
     await cluster.settle(kv.keyspaces.list());
     let times = 0;

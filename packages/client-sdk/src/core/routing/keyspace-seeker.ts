@@ -25,11 +25,11 @@ export interface KeyspaceSeekerDependencies {
   readonly isClosed: () => boolean;
   /** Learns the topology from a node. */
   readonly fetchTopology: (address: string, options?: FetchOptions) => Promise<Fetched>;
-  /** The error for a client whose cluster is gone, if these addresses have all failed and another cluster answers at a seed. */
+  /** Returns CLUSTER_REPLACED if these addresses have all failed and another cluster answers at a seed. */
   readonly replaced: (tried: () => readonly string[]) => KvError | undefined;
 }
 
-/** If too few voters have answered by then, a seed is asked to ask them. */
+/** If too few voters have answered by this time, the client asks a seed to consult the voters. */
 const votersWithinMs = 250;
 
 export class KeyspaceSeeker {
@@ -135,7 +135,7 @@ export class KeyspaceSeeker {
 interface FailedSearch {
   readonly keyspace: string;
   readonly gone: number | undefined;
-  /** The number of voters, and of those that answered. */
+  /** The number of all voters. `votersHeard` counts the voters that answered. */
   readonly voters: number;
   readonly votersHeard: number;
   /** The reason for each address that did not answer. */

@@ -31,7 +31,7 @@ describe('a client that has not connected', () => {
     expect(await cluster.settle(kv.keyspaces.list())).toMatchObject([{ name: 'default' }]);
   });
 
-  it('tries until the deadline of a call, says why it failed, and tries again for the next call', async () => {
+  it('retries until the deadline of a call, reports the cause, and connects for the next call', async () => {
     cluster.stop(cluster.node(0));
     for (const write of [() => kv.keyspace().set('key', 1), () => kv.keyspaces.create('new')]) {
       expect(await cluster.failure(write())).toMatchObject({
@@ -65,7 +65,7 @@ describe('a client that has not connected', () => {
     expect(versions).toEqual(versions.toSorted());
   });
 
-  it('dials no more once it is closed between two attempts', async () => {
+  it('stops dialling if it is closed between two attempts', async () => {
     cluster.stop(cluster.node(0));
     cluster.time.set(100, () => void kv.close());
     expect(await cluster.failure(kv.keyspace().set('key', 1))).toMatchObject({ code: 'CLOSED', outcome: 'rejected' });
@@ -78,7 +78,7 @@ describe('a client that has not connected', () => {
     expect(cluster.dials).toHaveLength(1);
   });
 
-  it('ends a call at a silent node by its timeout, its signal, or a close', async () => {
+  it('ends a call to a silent node at its timeout, its abort, or close()', async () => {
     cluster.node(0).isDumb = true;
     const late = await cluster.failure(kv.keyspace().get('key', { timeoutMs: 100 }));
     expect(late).toMatchObject({ code: 'TIMEOUT', message: 'no node answered within 100 ms at 127.0.0.1:7400' });

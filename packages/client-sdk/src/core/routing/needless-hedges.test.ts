@@ -1,4 +1,4 @@
-/** Situations that decide between a needless second attempt and a needless wait. */
+/** Tests the balance between a needless second attempt and a needless wait. */
 import { beforeEach, expect, it } from 'vitest';
 import { refuse } from '../../testing/fake-answers.ts';
 import { type Behaviour, FakeCluster, type FakeNode } from '../../testing/fake-cluster.ts';
@@ -23,7 +23,7 @@ async function start(roundTripMs: number): Promise<void> {
   const kv = await cluster.connect();
   [values, strong] = [kv.keyspace(), kv.keyspace('strong')];
   await getAll();
-  // A fake node would greet a new link at once, which then replaces the slow one.
+  // A fake node would greet a new link at once, and that link would replace the slow link.
   cluster.route = () => 'dropped';
 }
 
@@ -54,7 +54,7 @@ async function watch(call: () => Promise<unknown>): Promise<{ asked: FakeNode[];
 const write = () => strong.set('a', 1);
 const read = () => values.get('a');
 
-it('a write that takes 200 ms at every node goes to only two of them', async () => {
+it('a write that takes 200 ms at every node goes to only two nodes', async () => {
   cluster.everywhere(queueFor(200));
   expect((await watch(write)).asked).toHaveLength(2);
 });
@@ -73,7 +73,7 @@ it('a write that takes 120 ms is sent once after BUSY', async () => {
   expect((await watch(write)).asked).toHaveLength(1);
 });
 
-it('a write stays at a slow node while the next node is as slow, although the third one answers', async () => {
+it('a write stays at a slow node while the next node is equally slow, although the third node answers', async () => {
   const order: FakeNode[] = [];
   cluster.everywhere((message, node) => (order.push(node) < 3 ? refuse('NOT_READY') : serve)(message, node));
   await cluster.settle(write());
@@ -87,7 +87,7 @@ it('a write stays at a slow node while the next node is as slow, although the th
   expect([first, next, third].map((node) => node.got('change').length)).toEqual([1, 0, 0]);
 });
 
-/** All nodes have had a queue for a while. Returns the node that the key `a` goes to. */
+/** Gives all nodes a queue for a while, and returns the node that the key `a` goes to. */
 async function withQueues(ms: number): Promise<FakeNode> {
   cluster.everywhere(queueFor(ms));
   for (let round = 0; round < 3; round++) await getAll();

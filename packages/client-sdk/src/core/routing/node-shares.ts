@@ -10,7 +10,9 @@ import { SendLimit } from './send-limit.ts';
 import { maxBytesInFlight, type Queued, type Shares } from './send-queue.ts';
 import type { TopologyView } from './topology-view.ts';
 
-/** The sum of all shares, as a part of the limits. Higher: bursts pass a hot key sooner. Lower: busy nodes refuse fewer requests. */
+/**
+ * The sum of all shares, as a part of the limits. With a higher value bursts pass a hot key sooner, but busy nodes refuse more requests.
+ */
 const sharedPart = 0.5;
 
 interface Share {
@@ -24,7 +26,7 @@ interface Share {
 
 export class NodeShares implements Shares {
   readonly #topology: () => TopologyView;
-  /** By the address of the first owner. */
+  /** Keyed by the address of the first owner. */
   readonly #shares = new Map<string, Share>();
   /**
    * The waiting writes of each key, the oldest first. A write gets its stamp when it leaves the queue. So it must not pass
@@ -116,7 +118,7 @@ export class NodeShares implements Shares {
     return address === undefined ? undefined : (this.#shares.get(address) ?? this.#add(address));
   }
 
-  /** Also forgets the unused shares of former nodes. */
+  /** Adds a share for this address, and forgets the unused shares of former nodes. */
   #add(address: string): Share {
     const topology = this.#topology();
     for (const [at, { requests, waiting }] of this.#shares)

@@ -12,16 +12,18 @@ export interface Owners {
   readonly alternatives?: readonly string[] | undefined;
 }
 
-/** It belongs to one version of the topology. */
+/** The placement of keys for one version of the topology. */
 export interface Placement {
   /** The data centre whose nodes come first. */
   readonly dataCentre?: string | undefined;
   /** All addresses that the client may use. */
   readonly addresses: readonly string[];
   partitionOf(key: Uint8Array): number;
-  /** Returns the partition in which a page of a scan begins. Its owners can serve part of the page locally. @throws KvError INVALID_CURSOR */
+  /**
+   * Returns the partition in which a page of a scan begins. Its owners can serve part of the page locally. @throws KvError INVALID_CURSOR
+   */
   startOf(scan: Scan): number;
-  /** A number beyond the last partition counts as 0. */
+  /** Returns the owners of a partition. A number beyond the last partition counts as 0. */
   ownersOf(replicas: number, partition: number): Owners;
 }
 
@@ -32,7 +34,7 @@ export interface Placement {
  */
 export type Place = (state: TopologyState, seeds: readonly string[], home?: string) => Placement;
 
-/** Sends everything to the seeds. Any node may be behind one, so none counts as a replica. */
+/** Sends every request to the seeds. Any node may be behind a seed, so no seed counts as a replica. */
 export const atSeeds: Place = (_state, seeds) => {
   const owners = { addresses: seeds, replicas: [] };
   return { addresses: seeds, partitionOf: () => 0, startOf: () => 0, ownersOf: () => owners };

@@ -35,7 +35,7 @@ beforeEach(async () => {
   first = polled()[0]!;
 });
 
-it('a feed stays at its node while no node can read a key, and when all can again', async () => {
+it('changes() stays at its node while no node can read a key, and when all nodes can read it again', async () => {
   await elapse(60_000);
   expect(cluster.nodes.filter((node) => node.got('watch').length === 0)).toEqual([first]);
   for (const node of cluster.nodes) if (node !== first) readers.add(node);
@@ -46,7 +46,7 @@ it('a feed stays at its node while no node can read a key, and when all can agai
   expect(polled()).toEqual([first]);
 });
 
-it('a feed moves to the node that can read the key', async () => {
+it('changes() moves to the node that can read the key', async () => {
   const better = cluster.nodes.findLast((node) => node !== first)!;
   readers.add(better);
   await elapse(30_000);

@@ -35,9 +35,9 @@ export interface Poll<Reply> {
   readonly message: Message & { readonly waitMs: number };
   readonly judge: (answer: Message) => Verdict<Reply>;
   readonly signal?: AbortSignal | undefined;
-  /** Once it returns false, a failed attempt rejects the poll. Default: always true. */
+  /** Once this returns false, a failed attempt rejects the poll. Default: always true. */
   readonly mayRetry?: () => boolean;
-  /** Is told after each reply whether its node is stalled, and `true` whenever several attempts in a row have failed. */
+  /** Called after each reply with whether the node is stalled, and with `true` after several failed attempts in a row. */
   readonly stalls?: (isStalled: boolean) => void;
 }
 
@@ -45,9 +45,11 @@ export interface Poll<Reply> {
 export const pollWaitMs = 5000;
 /** The time for an answer, in addition to the wait. */
 const answerWithinMs = 5000;
-/** A node gets a ping if its answer is this late. The poller leaves it if it ignores the ping for twice this time plus two round trips. */
+/**
+ * A node gets a ping if its answer is this late. The poller leaves a node that ignores the ping for twice this time plus two round trips.
+ */
 const pingAfterMs = 500;
-/** A key may lack a majority at every node. So a stalled watcher moves only this often. */
+/** A stalled watcher moves at most this often, because a key may lack a majority at every node. */
 const moveEveryMs = 10_000;
 /** A node reads a failed key again each second. So after this time it has found a key that has become readable everywhere. */
 const rereadMs = 2000;
@@ -85,10 +87,10 @@ export class Poller {
     return this.#stall === undefined ? pollWaitMs : rereadMs / 2;
   }
 
-  /** @throws KvError for a failure that no retry can mend */
+  /** @throws KvError for a failure that no retry can fix */
   async ask<Reply extends PollReply>(poll: Poll<Reply>): Promise<[Reply, Route]> {
     const { home, ports, peers, replaced, topology } = this.#dependencies;
-    /** The last id that a node did not know. */
+    /** The last keyspace id that a node did not know. */
     let gone: number | undefined;
     let rejections = 0;
     for (let failures = 0; ; failures += 1) {
@@ -151,7 +153,10 @@ export class Poller {
     this.#address = this.#stall = undefined;
   }
 
-  /** An unreadable key holds the cursor back, and a move repeats all changes since. So it is made only to a node that can read the key. */
+  /**
+   * An unreadable key holds the cursor back, and a move repeats all later changes. So the poller moves only to a node that can read the
+   * key.
+   */
   #heard<Reply extends PollReply>(reply: Reply, route: Route, signal: AbortSignal | undefined): Reply {
     const { stalled, unreadable } = reply;
     const now = this.#dependencies.ports.clock.monotonicMs();
@@ -176,7 +181,7 @@ export class Poller {
     const stall = this.#stall;
     const keys = { add: [key], remove: [] };
     const message = { type: 'watch', watcher: 0, sequence: 1, received: 0, ...keys, waitMs: rereadMs } as const;
-    // If the caller may not watch the key, only a move can tell.
+    // A refusal counts as readable: if the caller may not watch the key, only a move can show whether that node can read it.
     const judge = (answer: Message): Verdict<boolean> => ({
       type: 'settled',
       result: answer.type === 'watch-reply' && answer.states.length + answer.refused.length > 0,

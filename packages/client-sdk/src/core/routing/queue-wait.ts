@@ -7,7 +7,7 @@ import { onAbort } from './signals.ts';
 export interface QueuePorts extends Pick<ClientPorts, 'clock' | 'timers'> {
   /** The time of the last answer from any node, in monotonic milliseconds. */
   readonly heardAt: () => number;
-  /** The time at which a request last got its result. Until then the client's queues have advanced. */
+  /** The time at which a request last got its result. The client's queues have advanced until this time. */
   readonly settledAt: () => number;
   /** If no node answers, returns the error for a request that could not be sent. */
   readonly outage: () => KvError | undefined;
@@ -19,7 +19,7 @@ export interface QueueWaitTerms {
   readonly neededMs: number;
   /** Creates the error for a call that times out in the queue. */
   readonly late: () => KvError;
-  /** Called once: without an error if the call may run, with one if it has failed. */
+  /** Called once: without an error if the call may run, and with an error if the call has failed. */
   readonly over: (error?: KvError) => void;
 }
 
@@ -51,7 +51,9 @@ export class QueueWait {
     this.#terms.over(error);
   }
 
-  /** Fails when the time of the call is over. Time in which nodes answered may not count: then the wait goes on. */
+  /**
+   * Fails the wait when the time of the call is over. Time in which nodes answered may postpone the deadline, and then the wait goes on.
+   */
   #watchTime(): Timer {
     return this.#ports.timers.set(Math.max(0, this.#leftMs), () => {
       this.#countWait(this.#ports.heardAt());

@@ -15,7 +15,7 @@ import type { Owners } from './placement.ts';
  * of the first.
  */
 const maxHedgedBytes = 64 * 1024;
-/** Together with the usual limit, it covers the three round trips of a strong write, at 600 ms each. */
+/** The extra wait for another data centre. With the usual limit, it covers the three round trips of a strong write, at 600 ms each. */
 const maxLinkWaitMs = 1000;
 const never = Number.POSITIVE_INFINITY;
 
@@ -33,7 +33,7 @@ function choose(peers: Peers, replicas: readonly string[], kind: RequestKind, no
   return chooseReplica(replicas, (address) => peers.at(address).speedAt(kind), now);
 }
 
-/** A write through a node that is no replica cannot be retried. So such a node is asked only if it may reach replicas that this client does not. */
+/** A write through a non-replica cannot be retried. So such a node is asked only if it may reach replicas that this client cannot reach. */
 function forPinned(
   peers: Peers,
   { addresses, replicas }: Owners,
@@ -81,7 +81,10 @@ function spareFor(
   return Math.max(nextHedgeCheck(askedAt, now), askedAt + speed.lateMs(spare, now));
 }
 
-/** If its own nodes counted as unresponsive, the client would turn to the other data centre, which is slower still. */
+/**
+ * Allows extra time for distant replicas. If local nodes counted as unresponsive, the client would turn to the other data centre, which is
+ * even slower.
+ */
 function linkWaitMs({ topology }: HedgeDependencies, { request }: WatchedAttempt): number {
   const { replicas, alternatives = replicas } = topology().ownersNow(request.to);
   return alternatives.length < replicas.length ? maxLinkWaitMs : 0;

@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { VirtualTime } from '../../testing/virtual-time.ts';
 import { RefusalTimer } from './refusal-timer.ts';
 
-it('a caller that repeats each refused call at once gets only four refusals a second', async () => {
+it('a caller that retries each refused call at once gets only four refusals a second', async () => {
   const time = new VirtualTime();
   const timer = new RefusalTimer(time);
   const refusedAt: number[] = [];

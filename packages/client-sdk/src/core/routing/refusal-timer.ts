@@ -1,9 +1,9 @@
 /** Decides when refused calls fail. One timer ends all calls that were refused since it was set. */
 import type { Timers } from '../transport/ports.ts';
 
-/** Short, because the garbage collector copies the calls that wait for longer. */
+/** The usual delay of a refusal. It is short, because the garbage collector copies calls that wait longer. */
 const usualMs = 20;
-/** For a caller that repeats a refused call at once. Higher: such callers cost less. Lower: they get their turn sooner. */
+/** The delay for a caller that retries a refused call at once. With a higher value such callers cost less, but get their turn later. */
 const repeatedMs = 250;
 const maxShareOfTimeout = 1 / 8;
 
@@ -27,7 +27,7 @@ export class RefusalTimer {
         this.#isFailing = true;
         resolve();
       });
-      // This one runs after all promise jobs of the first.
+      // The second timer runs after all promise jobs of the first timer.
       this.#timers.set(ms, () => (this.#isFailing = false));
     });
     this.#next = { at: now + ms, due };

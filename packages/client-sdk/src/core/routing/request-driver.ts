@@ -38,7 +38,7 @@ export interface RequestDriverDependencies extends HedgeDependencies {
   readonly alarm: Alarm;
   /** The addresses that the client was given. They may be the only ones that it can reach. */
   readonly seeds: readonly string[];
-  /** The error for a client whose cluster is gone, if these addresses have all failed and another cluster answers at a seed. */
+  /** Returns CLUSTER_REPLACED if these addresses have all failed and another cluster answers at a seed. */
   readonly replaced: (tried: () => readonly string[]) => KvError | undefined;
   readonly clock: Pick<WriteClock, 'latest' | 'observed' | 'refusedAsAhead' | 'leadBy'>;
   readonly Outcome: typeof RequestOutcome;
@@ -74,7 +74,7 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates, Requ
   readonly #attempts: Attempts;
   readonly #hedge: Hedge;
   #state: 'queued' | 'running' | 'settled' = 'queued';
-  /** Shared by all attempts, until the outcome allows a new one. */
+  /** The message that all attempts share, until the outcome allows a new message. */
   #message: Message | undefined;
   /** The attempts that were sent, in that order. Undefined before the first one. */
   #sent: PendingRequest[] | undefined;
@@ -200,7 +200,7 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates, Requ
   #send(to: string, isEarlyHedge = false): void {
     const session = this.#dependencies.peers.at(to).connect();
     if (session === undefined) return this.#fail(closedError());
-    // Choosing and dialling can close a stuck session, and so end this request.
+    // Choosing and dialling can close a stuck session, which may end this request.
     if (this.#isSettled) return;
     const now = this.#now();
     this.#dropUnsent();
@@ -208,7 +208,7 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates, Requ
     this.#attempts.count(to);
     this.#outcome.began(to);
     this.#isEarlyHedge = isEarlyHedge;
-    // One early hedge is enough for one slow node. A request that is slow by itself must not go to all of them.
+    // Only the first attempt may hedge early. A request that is slow by itself must not go to all nodes.
     const isFirst = this.#sent === undefined && this.#outcome.lastError === undefined;
     this.#hedge.watch(session, isFirst ? hedgedKindOf(this.#message) : undefined, now, this.#timeMs);
     const pending = session.ask(this);
@@ -286,7 +286,7 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates, Requ
     if (this.#sent?.[0] !== pending) this.#checkSilentLinks();
   }
 
-  /** The request goes on as if it had not hedged. */
+  /** Continues the request as if it had not hedged. */
   #hedgeWasTooLarge({ session: { address } }: PendingRequest): void {
     this.#outcome.withdrawn(address);
     this.#attempts.forgive(address);
@@ -297,14 +297,14 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates, Requ
     this.#dependencies.alarm.heed(this);
   }
 
-  /** Requests now avoid a node that a hedge has overtaken, so they would not find out that its link is dead. */
+  /** Checks the links of nodes that a hedge has overtaken. Requests now avoid these nodes, so they would not notice a dead link. */
   #checkSilentLinks(): void {
     for (const { session, sentAt } of this.#sent ?? []) {
       if (session.heardAt <= sentAt && session.isOpen) this.#dependencies.peers.at(session.address).checkLink(true);
     }
   }
 
-  /** Asks other nodes, but not this one again. The link to it stays open, because other requests use it. */
+  /** Excludes the node whose answer was unreadable, and asks other nodes. Its link stays open, because other requests use it. */
   #foundUnreadable(cause: unknown, pending: PendingRequest): void {
     const { address } = pending.session;
     const text = `${address} gave an answer that this client cannot read: ${messageOf(cause)}`;
@@ -356,7 +356,10 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates, Requ
       this.#backOff(backoffMs, isBusy);
   }
 
-  /** With less time left, another attempt would most likely fail too. If it were in flight at the deadline, a write would end as unknown. */
+  /**
+   * Returns the time that a retry needs. With less time it would most likely fail too, and a write in flight at the deadline ends as
+   * unknown.
+   */
   #retryNeedsMs(code: KvError['code'], { sentAt }: PendingRequest, backoffMs: number): number {
     if (code === 'DISK_FULL') return backoffMs + Math.max(maxHeadStartMs, 2 * (this.#now() - sentAt));
     // The node has used all the time but its head start. Its deadline was rounded down to a millisecond.
@@ -450,7 +453,7 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates, Requ
     return this.#unsent?.session.isOpen === true && !this.#outcome.isInDoubt;
   }
 
-  /** A little less than the call has left, so that the node's timeout, with its receipt, arrives before the client's. */
+  /** Returns a little less time than the call has left, so that the node's timeout, with its receipt, arrives before the client's. */
   #deadlineForNode(): number {
     const remaining = this.#remainingMs;
     return Math.max(1, Math.floor(remaining - headStartMs(remaining)));

@@ -35,7 +35,7 @@ const get: Kind = { kind: 'read' };
 
 type Event = readonly [node: string, what: string];
 
-/** A request, beside the truth about its attempts. It throws when the state machine breaks a guarantee. */
+/** A model of a request that knows what its attempts really did. `violation` names a guarantee that the state machine has broken. */
 class World {
   readonly outcome: RequestOutcome;
   readonly open = new Map<string, 'unsent' | 'sent'>();
@@ -106,7 +106,7 @@ class World {
   }
 }
 
-/** Returns the steps that the orders have reached. */
+/** Explores every order of events, and returns the next steps that were reached. */
 function tryEveryOrder(kind: Kind, maxAttempts: number, events: Event[] = [], steps = new Set<NextStep>()) {
   const world = new World(kind, events);
   const violation = world.violation();
@@ -135,7 +135,7 @@ describe.each([
   });
 });
 
-/** Returns the state after one attempt after the other has ended in these ways, each at a node of its own. */
+/** Returns the state after consecutive attempts, each at a different node, have ended in these ways. */
 function after(kind: Kind, ...names: string[]): World {
   return new World(
     kind,
@@ -159,12 +159,12 @@ it.each<[string[], NextStep, string]>([
   expect([world.step, world.outcome.report(timeout).outcome]).toEqual([step, outcome]);
 });
 
-it('a strong write whose timestamp was forgotten gets a later one, or fails if it is in doubt', () => {
+it('a strong write whose timestamp was forgotten gets a later timestamp, or fails if it is in doubt', () => {
   expect(after(strong, 'forgotten')).toMatchObject({ step: 'retry', outcome: { needsLaterStamp: true } });
   expect(after(strong, 'lost', 'forgotten').step).toBe('fail');
 });
 
-it('a pinned write in doubt fails if its node may pass a retry on', () => {
+it('a pinned write in doubt fails if its node may not recognise a retry', () => {
   const outcome = new RequestOutcome(sibling);
   outcome.began('a');
   outcome.sent('a');

@@ -91,12 +91,12 @@ export class RequestOutcome {
     attempt.state = 'in-flight';
   }
 
-  /** The attempt has certainly had no effect, and says nothing about the request: it was never sent, or was a hedge that its node declined. */
+  /** Ends an attempt that certainly had no effect and proves nothing: it was never sent, or was a hedge that its node declined. */
   withdrawn(node: string): void {
     this.#end(node, () => 'harmless');
   }
 
-  /** The request has a new message. */
+  /** Records that the request has a new message. */
   restamped(): void {
     assert(!this.isInDoubt, 'a write in doubt keeps its timestamp');
     this.#isStampForgotten = false;
@@ -124,7 +124,7 @@ export class RequestOutcome {
     return stampRefusals.has(error.code) && !isForgotten && !isInDoubt ? 'restamp' : 'retry';
   }
 
-  /** Returns the error for the caller of a request that ends now. That of a write has its outcome. */
+  /** Returns the error for the caller of a request that ends now. The error of a write has its outcome. */
   report(error: KvError): KvError {
     return this.#request.kind === 'write'
       ? writeError(error, { isInDoubt: this.isInDoubt, last: this.lastError })

@@ -34,7 +34,7 @@ export interface RetryRules {
   readonly isPinned?: boolean;
   /** True if a strong key recognises a retry by its timestamp. The key remembers only its latest writes. */
   readonly isStrong?: boolean;
-  /** True if two attempts at the same time do harm, so that the write is not repeated on suspicion. */
+  /** True if two concurrent attempts do harm, so that the write is not hedged early. */
   readonly isCostly?: boolean;
   /** Returns the message for one attempt. */
   readonly adapt?: (message: Message, attempt: AttemptFacts) => Message;
@@ -50,15 +50,15 @@ export interface AttemptFacts {
 export interface Sharing {
   /** True if the message has writes that must not be sent any more, unless a node may have applied them. */
   readonly isOutdated: boolean;
-  /** The driver sets it, so that each call can watch its own timeout, and report its outcome if it ends early. */
+  /** Set by the driver, so that each call can watch its own timeout, and report its outcome if it ends early. */
   progress: RequestProgress;
-  /** The driver calls it before each retry. It may abort the request. */
+  /** Called by the driver before each retry. It may abort the request. */
   endIfUnwanted(): void;
 }
 
 export interface RequestProgress {
   readonly history: RequestHistory;
-  /** Until then the request has only waited, in a queue or for busy nodes. Infinity unless it is running. */
+  /** Until this moment the request has only waited, in a queue or for busy nodes. Infinity unless the request is running. */
   readonly waitedUntil: number;
 }
 

@@ -38,7 +38,7 @@ function stampsAt(node: FakeNode): string[] {
 
 describe('a write that one node refused for its stamp', () => {
   it.each(['default', 'strong', 'siblings'])(
-    'leaves under its new stamp only, though its link to another opens late: in the keyspace %s',
+    'is sent to other nodes only with its new stamp, even over a link that opens late: in the keyspace %s',
     async (keyspace) => {
       const [late, refusing, silent] = (await orderOf(keyspace, 'a')) as [FakeNode, FakeNode, FakeNode];
       cluster.everywhere(() => 'silence');
@@ -60,14 +60,14 @@ describe('a write that one node refused for its stamp', () => {
 describe('a write that owners refused for its age', () => {
   const refused = { answer: 'unreachable', reason: 'BELOW_WATERMARK' } as const;
 
-  /** What a node tells of whose owners the first ones said this, and the others that they take nothing of this age. */
+  /** A write-too-old reply in which the first owners gave these answers, and the other owners refused the write for its age. */
   function tooOld(...others: Pick<ReplicaAnswer, 'answer' | 'reason'>[]): Behaviour {
     const receipt = cluster.receipt(2, others.filter(({ answer }) => answer === 'applied').length);
     const replicas = receipt.replicas.map((owner, index) => ({ ...owner, ...(others[index] ?? refused) }));
     return writeReply(cluster, 'unknown', { reason: 'write-too-old', receipt: { ...receipt, replicas } });
   }
 
-  it('gets a later stamp if no node can have it', async () => {
+  it('gets a later stamp if no node can have stored it', async () => {
     const kv = await cluster.connect();
     let tries = 0;
     cluster.everywhere((message, node) =>
@@ -81,7 +81,7 @@ describe('a write that owners refused for its age', () => {
     ['has it', { answer: 'applied' }],
     ['may have it', { answer: 'unreachable', reason: 'LINK_LOST' }],
     ['has not answered', { answer: 'pending' }],
-  ])('keeps its stamp where an owner %s, and is never said not to be made', async (_, owner) => {
+  ])('keeps its stamp if an owner %s, and is never reported as rejected', async (_, owner) => {
     const kv = await cluster.connect();
     let tries = 0;
     cluster.everywhere((message, node) =>

@@ -4,7 +4,7 @@ import { decodeScanCursor, WireError } from '@kv/wire';
 import { KvError } from '../values/errors.ts';
 import type { Owners, Place } from './placement.ts';
 
-/** Any node can coordinate any request, but no request is tried at more of them than this. */
+/** Any node can coordinate any request, but a request is tried at no more members than this. */
 export const maxMembers = 12;
 
 /** The seeds are tried after the members. @throws RingError if the owners do not form a ring */
@@ -17,7 +17,7 @@ export const onRing: Place = ({ members, owners: firstOwners, keyspaces }, seeds
   const isNear = ({ id }: { readonly id: string }): boolean => near.has(id);
   const centreById = new Map(members.map(({ id, dataCentre }) => [id, dataCentre]));
   const addressOf = ({ id }: { readonly id: string }): string => addressById.get(id) ?? id;
-  /** By number of replicas and partition. Filled on first use. */
+  /** A cache of owners, by number of replicas and partition. Filled on first use. */
   const found = new Map<number, (Owners | undefined)[]>(keyspaces.map(({ replicas }) => [replicas, []]));
 
   const partitionOf = (key: Uint8Array): number => ring.partitionOf(tokenOf(key));
@@ -29,7 +29,7 @@ export const onRing: Place = ({ members, owners: firstOwners, keyspaces }, seeds
     const tried = new Set(ordered.slice(0, maxMembers).map(addressOf));
     const addresses = [...tried, ...seeds.filter((seed) => !tried.has(seed))];
     const orderedOwners = ordered.filter((server) => owners.includes(server));
-    // A level such as `local-quorum` means the data centre of the coordinator, so that must not change.
+    // A level such as `local-quorum` refers to the data centre of the coordinator, so all alternatives must be in that data centre.
     const centre = centreById.get(ordered[0]?.id ?? '');
     const alternatives = orderedOwners.filter(({ id }) => centreById.get(id) === centre).map(addressOf);
     return { addresses, replicas: orderedOwners.map(addressOf), alternatives };

@@ -1,7 +1,9 @@
 import { describe, expect, it } from 'vitest';
 import { SendLimit } from './send-limit.ts';
 
-/** The limit after each so many requests with a timeout of 5 seconds, all but every third of which end after this time. */
+/**
+ * Returns the limit after each round of requests with a timeout of 5 s. Every third request times out, and the others take `endedAfterMs`.
+ */
 function limits(limit: SendLimit, endedAfterMs: number, rounds: number): number[] {
   return Array.from({ length: rounds }, () => {
     const { requests } = limit;
@@ -10,8 +12,8 @@ function limits(limit: SendLimit, endedAfterMs: number, rounds: number): number[
   });
 }
 
-describe('the limit of requests under way', () => {
-  it('grows while most are answered soon, and shrinks while most are late', () => {
+describe('SendLimit', () => {
+  it('grows while most requests are answered promptly, and shrinks while most requests are late', () => {
     const limit = new SendLimit();
     expect(limits(limit, 1000, 5)).toEqual([128, 256, 512, 1024, 1024]);
     expect(limits(limit, 3000, 7)).toEqual([512, 256, 128, 64, 32, 16, 16]);

@@ -2,17 +2,17 @@
  * Adapts the number of requests in flight to what the nodes answer promptly. An overloaded node refuses the rest as `BUSY`.
  */
 
-/** Higher: a burst reaches full speed sooner. Lower: less of it fails if the nodes are already busy. */
+/** With a higher value a burst reaches full speed sooner, but more of it fails if the nodes are already busy. */
 const initialLimit = 64;
 const minLimit = 16;
-/** Higher: faster where nodes are far away. Lower: less is in doubt when a node is lost. */
+/** A higher value is faster with distant nodes, but leaves more writes in doubt when a node is lost. */
 const maxLimit = 1024;
-/** A request is late after this share of its timeout. Higher: more requests in flight if nodes are distant or busy. */
+/** A request is late after this share of its timeout. A higher value keeps more requests in flight if nodes are distant or busy. */
 const lateShare = 0.2;
 
 export class SendLimit {
   #requests = initialLimit;
-  /** Counts since the limit was last adjusted. */
+  /** The requests that have ended, and those that were late, since the limit was last adjusted. */
   #ended = 0;
   #late = 0;
   readonly #bounds = new Set<{ readonly ms: number }>();
@@ -20,10 +20,12 @@ export class SendLimit {
   #boundMs = Number.POSITIVE_INFINITY;
   /** When a refusal last halved the limit, in monotonic milliseconds. */
   #cutAt = Number.NEGATIVE_INFINITY;
-  /** The limit after that. Above it the limit grows by an eighth instead of doubling, so that few requests are refused again. */
+  /**
+   * The limit after the last halving. Above it the limit grows by an eighth instead of doubling, so that few requests are refused again.
+   */
   #cutTo = maxLimit;
 
-  /** May have a fraction. */
+  /** The current limit, which may be fractional. */
   get requests(): number {
     return this.#requests;
   }

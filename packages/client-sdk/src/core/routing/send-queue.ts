@@ -13,11 +13,11 @@ import { RefusalTimer } from './refusal-timer.ts';
 import type { Request } from './request.ts';
 import { SendLimit } from './send-limit.ts';
 
-/** Higher: faster for large values where nodes are far away. Lower: less is in doubt when a node is lost. */
+/** A higher value is faster for large values and distant nodes, but leaves more writes in doubt when a node is lost. */
 export const maxBytesInFlight: number = 7 * 1024 * 1024;
 /** Reads may use this share of the limit even while writes use all of it: a backup holds up only writes. */
 const readShare = 0.25;
-/** A program can make more calls than fit in memory. */
+/** Limits the memory of waiting requests, because a program can make more calls than fit in memory. */
 const maxWaitingBytes = 256 * 1024 * 1024;
 /** The memory charged for a queued request, beside its key and value. */
 const overheadBytes = 2048;
@@ -46,7 +46,7 @@ export interface Queued {
   refuse(error: KvError): void;
 }
 
-/** The room that each node has beside the common limit. */
+/** The capacity that each node has in addition to the common limit. */
 export interface Shares {
   /** True if a new call for this key would probably not wait. @throws as `encodeKey` */
   hasRoomFor(keyspace: string, key: Key): boolean;
@@ -116,7 +116,7 @@ export class SendQueue {
   enter(queued: Queued): void {
     if (this.#hasRoom(queued.request.kind) || this.#shares?.admits(queued)) return this.#begin(queued);
     this.#wait(queued, this.#waiting);
-    // A share may be unused although requests wait for it, if the request that held them up has failed.
+    // A share may be unused although requests wait for it, if the request that blocked them has failed.
     if (this.#shares?.next(queued)) this.#letIn(queued);
   }
 
@@ -129,7 +129,7 @@ export class SendQueue {
     const now = this.#ports.clock.monotonicMs();
     this.#limit.refused(sentAt, now);
     if (this.#shares?.keepsRefused(queued, sentAt, now)) return false;
-    // The request must leave no room behind, or a new call would pass all that wait.
+    // Taking the request back must leave no free slot, or a new call would overtake all waiting requests.
     if (this.#hasRoom(queued.request.kind, 1, 0)) return false;
     suspend();
     this.#count(queued, -1);
@@ -196,7 +196,7 @@ export class SendQueue {
     queued.begin();
   }
 
-  /** Fills the common limit, and the share of this request. */
+  /** Admits waiting requests up to the common limit, and up to the share of this request. */
   #letIn(beside: Queued): void {
     if (this.#isLettingIn) return;
     this.#isLettingIn = true;
@@ -212,7 +212,7 @@ export class SendQueue {
     this.#isLettingIn = false;
   }
 
-  /** Returns undefined also if this kind has no room. */
+  /** Returns the oldest waiting request of this kind, or undefined if no request waits or the kind has no room. */
   #firstOf(kind: Kind): QueueWait | undefined {
     return this.#hasRoom(kind) ? (this.#takenBack[kind].first ?? this.#waiting[kind].first) : undefined;
   }

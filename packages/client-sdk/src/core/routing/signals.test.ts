@@ -2,8 +2,8 @@ import { getEventListeners } from 'node:events';
 import { describe, expect, it } from 'vitest';
 import { onAbort } from './signals.ts';
 
-describe('a signal', () => {
-  it('has one listener, however many calls it may end, and none when they are over', () => {
+describe('onAbort', () => {
+  it('adds one listener to a signal for any number of callbacks, and removes it with the last callback', () => {
     const abort = new AbortController();
     const told: number[] = [];
     const forget = Array.from({ length: 20 }, (_, n) => onAbort(abort.signal, () => told.push(n)));

@@ -19,7 +19,7 @@ async function shareOfFirst(worksForMs: number, centres: readonly string[] = [])
   return cluster.node(0).got('put').length / firstAttempts;
 }
 
-it('a node that answers slowly gets few of its keys', async () => {
+it('a node that answers slowly gets few of the requests for its keys', async () => {
   expect(await shareOfFirst(20)).toBeLessThan(0.1);
 });
 
@@ -49,7 +49,7 @@ it('one quick answer does not bring a slow node a burst of requests', { tags: 't
   expect(slow.got('put').length - before).toBeLessThan(15);
 });
 
-it('a node that refuses at once gets only its own keys', async () => {
+it('a node that refuses at once attracts no requests for the keys of other nodes', async () => {
   const cluster = new FakeCluster();
   const values = (await cluster.connect()).keyspace();
   for (const node of cluster.nodes.slice(1)) node.worksForMs = 15;
@@ -96,7 +96,7 @@ describe('beside a frozen node', () => {
     expect(await tookMs(burst())).toBeLessThan(250);
   });
 
-  it('a put is hedged with the same version, and the next one avoids the node', async () => {
+  it('a put is hedged with the same version, and the next put avoids the node', async () => {
     const { cluster, values, first, tookMs } = await warmUp();
     first.behaviour = () => 'silence';
     expect(await tookMs(values.set('a', 1))).toBeLessThan(20);
@@ -105,7 +105,7 @@ describe('beside a frozen node', () => {
     expect(await tookMs(values.set('a', 2))).toBe(2);
   });
 
-  it('a put whose hedge is refused is not rejected', async () => {
+  it('a put whose hedge is refused ends as unknown, not as rejected', async () => {
     const { cluster, values, first } = await warmUp();
     cluster.everywhere(refuse('BUSY'));
     first.behaviour = () => 'silence';
@@ -130,7 +130,7 @@ describe('beside a frozen node', () => {
     const { cluster, values, first } = await warmUp();
     const serve = first.behaviour;
     first.worksForMs = 700;
-    // A fake node would greet a new link at once, which then replaces the slow one.
+    // A fake node would greet a new link at once, and that link would replace the slow link.
     cluster.route = () => 'dropped';
     await cluster.settle(values.set('a', 1));
     await cluster.time.pass(1000);
@@ -158,7 +158,7 @@ describe('beside a frozen node', () => {
   it.each([
     [10, 2],
     [2 ** 20, 1],
-  ])('a put of %i bytes that is slow at every node goes to %i of them', async (bytes, nodes) => {
+  ])('a put of %i bytes that is slow at every node goes to %i nodes', async (bytes, nodes) => {
     const { cluster, values } = await warmUp();
     for (const node of cluster.nodes) node.worksForMs = 40;
     await cluster.settle(values.set('a', new Uint8Array(bytes)));

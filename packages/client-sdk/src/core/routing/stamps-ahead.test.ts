@@ -42,7 +42,7 @@ const judgeStamps: Behaviour = (message, node) => {
   };
 };
 
-/** The client reads once while the nodes' stamps are ahead. Then the nodes know these stamps no longer. */
+/** Makes the client read once while the nodes' stamps are ahead. Afterwards the nodes no longer know these stamps. */
 async function hearOnce(aheadMs: number, answer: (version: Version) => Behaviour): Promise<void> {
   const { stampOf } = cluster;
   const ahead = { ms: stampOf().ms + aheadMs, counter: 0 };
@@ -72,8 +72,8 @@ const writes: Record<string, () => Promise<unknown>> = {
   'a lock': () => kv.keyspace('strong').tryLock('b', { ttlMs: 60_000 }),
 };
 
-describe.each(Object.entries(causes))('a client that has heard %s', (_, cause) => {
-  it.each(Object.entries(writes))('makes %s within the timeout of one call', async (_, write) => {
+describe.each(Object.entries(causes))('a client whose stamps are ahead because of %s', (_, cause) => {
+  it.each(Object.entries(writes))('completes %s within the timeout of one call', async (_, write) => {
     await cause();
     expect(await cluster.settle(write())).toBeDefined();
   });

@@ -15,7 +15,7 @@ export interface TopologyFetchDependencies {
 }
 
 export interface FetchOptions {
-  /** The time for the answer and for a new link, if it is more than usual. */
+  /** The time limit for the answer and for a new link. It applies only if it is longer than the default. */
   readonly withinMs?: number | undefined;
   /** True makes the node consult a majority of the voters first. */
   readonly ofVoters?: boolean;
@@ -42,7 +42,7 @@ export async function fetchTopology(
 ): Promise<Fetched> {
   const answer = await ask(dependencies, address, options);
   if (!('type' in answer)) return answer;
-  // A node that checks rights has asked the voters too, but then finds no keyspace to check them for.
+  // A node that checks rights has consulted the voters too, but then answers UNKNOWN_KEYSPACE. So a plain request fetches its topology.
   if (options.ofVoters === true && answer.type === 'error' && answer.code === 'UNKNOWN_KEYSPACE') {
     return fetchTopology(dependencies, address);
   }

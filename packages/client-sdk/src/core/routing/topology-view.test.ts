@@ -11,7 +11,7 @@ const viewOf = (...given: Parameters<Place>) => new TopologyView(given[0], onRin
 
 const clusterId = '11111111-1111-4111-8111-111111111111';
 
-/** As a node tells it: its own ring, with the owners as indices into the members in whatever order it lists them. */
+/** Builds a topology message as a node sends it: the owners of its ring are indices into the members, in the given order. */
 function topologyOf(
   members: Topology['members'],
   replicas: number,
@@ -88,7 +88,7 @@ describe('the route of a request', () => {
     );
   });
 
-  it('places keys with the same tag together', () => {
+  it('is the same for keys with the same hash tag', () => {
     const all = Array.from({ length: 6 }, (_, index) => ({
       id: idOf(index),
       name: `node-${index}`,
@@ -103,7 +103,7 @@ describe('the route of a request', () => {
     expect(routes.size).toBeGreaterThan(5);
   });
 
-  it('begins in the data centre of the client, and leaves it to nodes what is local', () => {
+  it('begins in the data centre of the client, and passes local-quorum on to the node', () => {
     const all = ['berlin', 'berlin', 'berlin', 'paris', 'paris', 'paris'].map((dataCentre, index) => {
       return { id: idOf(index), name: `node-${index}`, address: addressOf(idOf(index)), weight: 1, dataCentre };
     });
@@ -119,7 +119,7 @@ describe('the route of a request', () => {
     }
   });
 
-  it('names all replicas, however many nodes are nearer', () => {
+  it('lists all replicas, however many other nodes are nearer', () => {
     const all = Array.from({ length: 16 }, (_, index) => {
       const dataCentre = index < 13 ? 'berlin' : 'paris';
       return { id: idOf(index), name: `node-${index}`, address: addressOf(idOf(index)), weight: 1, dataCentre };

@@ -5,7 +5,7 @@ import { WriteClock } from './write-clock.ts';
 
 const actor = 'a'.repeat(32);
 
-/** A machine whose wall clock is off by `skewMs`, and a cluster whose clocks show `1e12` and the time since. */
+/** A machine whose wall clock is off by `skewMs`, and a cluster whose clocks show `1e12` plus the elapsed time. */
 function machine(skewMs: number): { clock: WriteClock; pass: (ms: number) => void; cluster: () => number } {
   let elapsed = 0;
   const ports = { wallMs: () => 1e12 + skewMs + elapsed, monotonicMs: () => 500 + elapsed };
@@ -16,15 +16,15 @@ function machine(skewMs: number): { clock: WriteClock; pass: (ms: number) => voi
 
 const told = (ms: number, ageMs = 0) => ({ ms, ageMs });
 
-describe('the clock of writes', () => {
-  it('follows its machine until it heard a node', () => {
+describe('WriteClock', () => {
+  it('follows the local clock until a node has answered', () => {
     const { clock, cluster } = machine(1000);
     expect(clock.stamp()).toEqual({ ms: cluster() + 1000, counter: 0, actor });
     expect(clock.deadlineAfter(5)).toBeUndefined();
   });
 
   it.each([-86_400_000, -1000, 0, 1000, 86_400_000])(
-    'follows the nodes with a machine clock off by %i ms, and counts times to live by them',
+    'follows the nodes if the local clock is off by %i ms, and computes deadlines by their time',
     (skewMs) => {
       const { clock, pass, cluster } = machine(skewMs);
       for (let round = 0; round < 20; round += 1) {
@@ -38,7 +38,7 @@ describe('the clock of writes', () => {
     },
   );
 
-  it('counts no time to live by a stamp that is ahead of the clock of its node', () => {
+  it('computes deadlines from the clock of a node, not from a stamp that is ahead of that clock', () => {
     const { clock, cluster } = machine(0);
     clock.heard({ ms: cluster() + 86_400_000, counter: 0 }, told(cluster()));
     expect(clock.stamp().ms).toBe(cluster() + 86_400_000);
@@ -46,7 +46,7 @@ describe('the clock of writes', () => {
     expect(clock.deadlineAfter(2 ** 48 - 1)).toBe(253_402_300_799_999);
   });
 
-  it('is not set back by an answer that was held up on its way, but by one that was not', () => {
+  it('is set back by a prompt answer, but not by an answer that was delayed in transit', () => {
     const { clock, pass, cluster } = machine(0);
     clock.heard({ ms: cluster(), counter: 0 }, told(cluster()));
     pass(10_000);
@@ -58,7 +58,7 @@ describe('the clock of writes', () => {
     expect(clock.deadlineAfter(1000)).toBe(cluster() - 9000 + 5 + 1000);
   });
 
-  it('leaves it to the nodes how long a value lives after its machine slept, and stamps behind that sleep', () => {
+  it('leaves deadlines to the nodes after its machine slept, and adds the sleep to its stamps', () => {
     const slept = { wallMs: 1e12, monotonicMs: 500 };
     const clock = new WriteClock({ wallMs: () => slept.wallMs, monotonicMs: () => slept.monotonicMs }, () => actor);
     clock.heard({ ms: 2e12, counter: 0 }, told(2e12));
@@ -69,7 +69,7 @@ describe('the clock of writes', () => {
     expect(clock.deadlineAfter(5000)).toBe(2e12 + 3_605_000);
   });
 
-  it('is corrected by one refusal, to what the node knows that refused, however many refusals come of it', () => {
+  it('is set back once to the stamp of the refusing node, however many refusals follow', () => {
     const { clock, pass, cluster } = machine(0);
     clock.heard({ ms: cluster() + 3000, counter: 0 }, told(cluster() + 3000));
     const refused = clock.stamp();
@@ -84,7 +84,7 @@ describe('the clock of writes', () => {
     expect(clock.stamp().ms).toBe(cluster());
   });
 
-  it('does not go by a node that is starting and has no clock yet', () => {
+  it('ignores a node that is starting and has no clock yet', () => {
     const { clock, pass, cluster } = machine(5000);
     clock.heard({ ms: cluster(), counter: 0 }, told(cluster()));
     pass(1000);
@@ -93,7 +93,7 @@ describe('the clock of writes', () => {
     expect(clock.deadlineAfter(5000)).toBe(cluster() + 5000);
   });
 
-  it('goes on behind every version that exists, whatever was refused', () => {
+  it('stays above every observed version after a refusal', () => {
     const { clock, cluster } = machine(0);
     const observed = { ms: cluster() + 2000, counter: 1 };
     clock.observed(observed);
@@ -119,17 +119,20 @@ describe('the clock of writes', () => {
     expect(refuseAfter(1)).toBe(cluster());
   });
 
-  it.each([-86_400_000, -1000, 0])('stamps after what it heard with a machine clock off by %i ms', (skewMs) => {
-    const { clock, pass, cluster } = machine(skewMs);
-    for (let round = 0; round < 20; round += 1) {
-      const heard = { ms: cluster(), counter: round };
-      clock.heard(heard, told(heard.ms));
-      pass(7);
-      expect(compareVersions(clock.stamp(), { ...heard, actor })).toBeGreaterThan(0);
-    }
-  });
+  it.each([-86_400_000, -1000, 0])(
+    'stamps above every stamp that it heard if the local clock is off by %i ms',
+    (skewMs) => {
+      const { clock, pass, cluster } = machine(skewMs);
+      for (let round = 0; round < 20; round += 1) {
+        const heard = { ms: cluster(), counter: round };
+        clock.heard(heard, told(heard.ms));
+        pass(7);
+        expect(compareVersions(clock.stamp(), { ...heard, actor })).toBeGreaterThan(0);
+      }
+    },
+  );
 
-  it('never gives two writes one version, however often the clock is set back among them', () => {
+  it('never gives two writes the same version, however often it is set back', () => {
     const step = fc.constantFrom('stamp', 'refused', 'pass', 'hear');
     fc.assert(
       fc.property(fc.integer({ min: -2000, max: 2000 }), fc.array(step, { maxLength: 60 }), (skewMs, steps) => {
@@ -148,7 +151,7 @@ describe('the clock of writes', () => {
     );
   });
 
-  it('stamps after everything that it heard or stamped before, unless that was refused', () => {
+  it('stamps above every earlier stamp that it heard or issued, unless that stamp was refused', () => {
     const heard = fc.record({ ms: fc.integer({ min: 0, max: 2e12 }), counter: fc.integer({ min: 0, max: 65_535 }) });
     fc.assert(
       fc.property(fc.array(fc.tuple(heard, fc.nat(5000), fc.boolean()), { minLength: 1 }), (steps) => {

@@ -15,12 +15,12 @@ const maxDeadlineMs = 253_402_300_799_999;
 /** This machine's wall clock and monotonic clock are trusted while they drift apart by no more than this. */
 const maxDriftMs = 1000;
 /**
- * The client stops stamping above a version if the nodes refuse this for so long, and none of them knows the version. A
- * member that can be reached passes its stamps on sooner. It is below the default timeout, so that one call recovers.
+ * The client stops stamping above a version if the nodes refuse such stamps for this long, and no node knows the version. A reachable
+ * member passes its stamps on sooner. The value is below the default timeout, so that one call recovers.
  */
 const maxUnknownMs = 3000;
 
-/** A clock of a node, and what this machine's clocks showed when it was heard. */
+/** A reading of a node's clock, with this machine's clocks at the time of its arrival. */
 interface HeardClock {
   readonly nodeMs: number;
   readonly wallMs: number;
@@ -127,8 +127,8 @@ export class WriteClock {
   }
 
   /**
-   * Estimates the nodes' time. Undefined if none has reported it, or this machine's two clocks disagree about the time
-   * since.
+   * Estimates the nodes' time. Returns undefined if no node has reported it, or if this machine's two clocks disagree about the time since
+   * that report.
    */
   #knownMs(): number | undefined {
     if (this.#node === undefined) return undefined;
@@ -136,7 +136,10 @@ export class WriteClock {
     return Math.abs(byWall - byMonotonic) > maxDriftMs ? undefined : this.#node.nodeMs + byMonotonic;
   }
 
-  /** Estimates the nodes' time by the faster clock: the monotonic one may stop in sleep, and nodes detect a stamp that is ahead, but not one behind. */
+  /**
+   * Estimates the nodes' time by the faster local clock. The monotonic clock may stop in sleep, and nodes detect a stamp that is ahead, but
+   * not a stamp that is behind.
+   */
   nowMs(): number {
     if (this.#node === undefined) return this.#clock.wallMs();
     const { byWall, byMonotonic } = this.#since(this.#node);

@@ -30,7 +30,7 @@ const calls: [string, (kv: KvClient) => Promise<unknown>][] = [
   ['list', (kv) => kv.keyspaces.list()],
 ];
 
-describe('links that died without a word', () => {
+describe('links that died silently', () => {
   describe.each([1, 8])('to %i nodes', (nodes) => {
     it.each(calls)('are replaced within the first %s', async (_, call) => {
       start(nodes);
@@ -41,7 +41,7 @@ describe('links that died without a word', () => {
     });
   });
 
-  it('are told from a request that takes long', async () => {
+  it('are not confused with a slow request', async () => {
     start(1);
     const kv = await cluster.connect();
     cluster.node(0).worksForMs = 3000;
@@ -50,7 +50,7 @@ describe('links that died without a word', () => {
     expect([cluster.dials.length, cluster.node(0).got('put').length]).toEqual([1, 1]);
   });
 
-  it('are told from a slow link on which the ping waits behind a large value', async () => {
+  it('are not confused with a slow link on which the ping waits behind a large value', async () => {
     start(1);
     const kv = await cluster.connect();
     cluster.node(0).worksForMs = 900;
@@ -83,7 +83,7 @@ describe('links that died without a word', () => {
   });
 });
 
-describe('a node that stays away', () => {
+describe('a node that stays unavailable', () => {
   const freeze = (): void => void (cluster.node(0).isDumb = true);
   const powerOff = (): void => {
     cluster.stop(cluster.node(0));
@@ -113,7 +113,7 @@ describe('a node that stays away', () => {
   });
 });
 
-it('a frozen node gets no write beside siblings until it answers a ping', async () => {
+it('a frozen node gets no sibling write until it answers a ping', async () => {
   const kv = await cluster.connect();
   await useAllNodes(kv);
   cluster.node(0).isDumb = true;
@@ -135,7 +135,7 @@ it('an address that was never reached is dialled with growing pauses', async () 
   expect(cluster.dials.filter((address) => address === cluster.node(1).address).length).toBeLessThan(8);
 });
 
-describe.each(['dropped', undefined] as const)('a tunnel, beside which dials are %s', (others) => {
+describe.each(['dropped', undefined] as const)('a tunnel, while dials to other addresses are %s', (others) => {
   const tunnel = '127.0.0.1:9000';
   let kv: KvClient;
 
@@ -145,7 +145,7 @@ describe.each(['dropped', undefined] as const)('a tunnel, beside which dials are
     kv = await cluster.settle(connectWith(cluster.ports, { nodes: [tunnel] }));
   });
 
-  it.each(calls)('carries %s, and only the first one waits a moment', async (_, call) => {
+  it.each(calls)('carries %s, and only the first call is delayed', async (_, call) => {
     expect(await timeOf(() => call(kv))).toBeLessThan(100);
     for (let second = 0; second < 20; second += 1) {
       expect(await timeOf(() => call(kv))).toBeLessThan(5);
@@ -172,7 +172,7 @@ describe.each(['dropped', undefined] as const)('a tunnel, beside which dials are
     expect(await timeOf(() => kv.keyspace().get('a'))).toBeLessThan(100);
   });
 
-  it('never carries a write beside siblings twice', async () => {
+  it('never carries a sibling write twice', async () => {
     cluster.node(0).behaviour = () => 'break';
     expect((await cluster.failure(kv.keyspace('carts').set('a', 1))).code).toBe('WRITE_UNKNOWN');
     expect(
@@ -183,7 +183,7 @@ describe.each(['dropped', undefined] as const)('a tunnel, beside which dials are
     ).toEqual([undefined]);
   });
 
-  it('is left once the members can be reached', async () => {
+  it('is abandoned once the members are reachable', async () => {
     await useAllNodes(kv);
     cluster.route = (address) => cluster.nodes.find((node) => node.address === address);
     await cluster.time.pass(5000);
@@ -195,7 +195,7 @@ describe.each(['dropped', undefined] as const)('a tunnel, beside which dials are
 describe('connect with a timeout', () => {
   const connect = (timeoutMs: number, nodes = ['127.0.0.1:7400']) => connectWith(cluster.ports, { nodes, timeoutMs });
 
-  it('waits for a cluster that starts', async () => {
+  it('waits for a cluster that is still starting', async () => {
     cluster.stop(cluster.node(0));
     cluster.time.set(8000, () => (cluster.node(0).isUp = true));
     expect(await timeOf(() => connect(10_000))).toBeLessThan(8300);
@@ -208,26 +208,26 @@ describe('connect with a timeout', () => {
     expect(cluster.dials).toHaveLength(1);
   });
 
-  it.each(['dropped', undefined] as const)('gives up when it is over, if dials are %s', async (way) => {
+  it.each(['dropped', undefined] as const)('gives up at the timeout if dials are %s', async (way) => {
     cluster.route = () => way;
     const error = await cluster.failure(connect(1500));
     expect(error).toMatchObject({ code: 'UNREACHABLE', message: expect.stringContaining('within 1500 ms') as string });
     expect(cluster.time.now).toBe(1500);
   });
 
-  it('does not spend it all on a silent address', async () => {
+  it('does not spend the whole timeout on a silent address', async () => {
     cluster.node(0).isDumb = true;
     expect(await timeOf(() => connect(100, ['127.0.0.1:7400', '127.0.0.1:7401']))).toBeLessThan(600);
   });
 
-  it('does not wait if the nodes do not know the client', async () => {
+  it('fails at once if the nodes refuse the credentials', async () => {
     cluster.tokens = new Set(['kv_abcdefgh_1']);
     expect((await cluster.failure(connect(60_000))).code).toBe('UNAUTHENTICATED');
     expect(cluster.time.now).toBeLessThan(10);
   });
 });
 
-describe.each(['id', 'founding'])('a cluster that was made anew, with another %s', (mark) => {
+describe.each(['id', 'founding'])('a cluster that was bootstrapped again, with another %s', (mark) => {
   let kv: KvClient;
   const makeAnew = (index: number): void => {
     const node = cluster.node(index);
@@ -244,7 +244,7 @@ describe.each(['id', 'founding'])('a cluster that was made anew, with another %s
   });
 
   it.each([...calls, ['get in a new keyspace', (its: KvClient) => its.keyspace('new').get('a')] as const])(
-    'fails %s at once, and for good',
+    'makes %s fail at once with the non-retryable CLUSTER_REPLACED',
     async (_, call) => {
       for (const node of cluster.nodes) cluster.stop(node);
       makeAnew(0);
@@ -255,7 +255,7 @@ describe.each(['id', 'founding'])('a cluster that was made anew, with another %s
     },
   );
 
-  it('does no harm while a node of the own cluster answers', async () => {
+  it('is ignored while a node of the original cluster answers', async () => {
     makeAnew(0);
     cluster.node(0).received.length = 0;
     await useAllNodes(kv);

@@ -14,7 +14,7 @@ export type PeerState = 'new' | 'up' | 'down' | 'unreached';
 
 /**
  * Whether the node should get more work.
- * - `ready`: nothing speaks against it.
+ * - `ready`: there is no sign of trouble.
  * - `busy`: it has lately refused a request as `BUSY`, but it answers promptly.
  * - `behind`: it has lately left even a ping waiting.
  * - `failed`: it is down or unreached.
@@ -38,14 +38,20 @@ export interface PeerHandlers extends Pick<SessionHandlers, 'Speed'> {
 const avoidLostForMs = 1000;
 /** How long a silent node is tried last, unless it answers, before its link is checked again. */
 const avoidSilentForMs = 5000;
-/** The pauses between dials to an address that was never reached. Longer: a node that was down from the start is used later. */
+/**
+ * The first and the longest pause between dials to an address that was never reached. Longer pauses delay the use of a node that starts
+ * late.
+ */
 const firstRedialMs = 250;
 const maxRedialMs = 5000;
 /** A node counts as overloaded for this long after it has refused a request as busy. */
 export const overloadedForMs = 3000;
-/** How long a node may take to answer a ping, beside the round trip. Lower: busy nodes get more needless links. */
+/** How long a node may take to answer a ping, in addition to the round trip. With a lower value, busy nodes get more needless links. */
 const pingWithinMs = 250;
-/** A ping waits behind the requests before it. A link that is slower than this may be replaced though it works, but not twice in a row. */
+/**
+ * The assumed minimum speed of a link, because a ping waits behind earlier requests. A slower link may be replaced although it works, but
+ * not twice in a row.
+ */
 const bytesPerMs = 1000;
 
 /** A silent link that is being checked. */
@@ -63,7 +69,7 @@ export class Peer {
   state: PeerState = 'new';
   /** The session that gets new requests. The measurements of a node end with it, because the node may have restarted. */
   session: Session | undefined;
-  /** True if another cluster answered here last. */
+  /** True if the last node that answered at this address belongs to another cluster. */
   isForeign = false;
   /** When the node last refused a request as busy. */
   busyAt: number = Number.NEGATIVE_INFINITY;
@@ -80,7 +86,7 @@ export class Peer {
   #redialMs = firstRedialMs;
   #isClosed = false;
 
-  /** @param connected has this peer while it has a session */
+  /** @param connected a set that contains this peer while it has a session */
   constructor(ports: ClientPorts, address: string, handlers: PeerHandlers, connected: Set<Peer>) {
     this.address = address;
     this.#ports = ports;
@@ -170,7 +176,7 @@ export class Peer {
     this.#check = check;
   }
 
-  /** Dials no more. Call it for all peers before {@link close}, because the requests of a closed session go to other peers. */
+  /** Stops dialling. Call it for all peers before {@link close}, because the requests of a closed session go to other peers. */
   retire(): void {
     this.#isClosed = true;
     this.#check?.timer.cancel();
@@ -236,7 +242,7 @@ export class Peer {
     const check = this.#check;
     if (check?.spare === session) {
       this.#check = undefined;
-      // The node of the suspect is gone. But it may have got the requests on that link, so they do not learn this cause.
+      // The node behind the suspect link is gone. It may have received the requests on that link, so they must not get this harmless cause.
       if (cause === 'other-cluster') check.suspect.close(reason);
       return;
     }

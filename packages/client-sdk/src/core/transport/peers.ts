@@ -1,10 +1,10 @@
-/** Keeps one record for each address that the client uses, and answers the questions about several of them. */
+/** Keeps a `Peer` for each address that the client uses, and ranks the addresses by their state. */
 import { KvError } from '../values/errors.ts';
 import { Peer, type PeerHandlers } from './peer.ts';
 import type { ClientPorts } from './ports.ts';
 import type { Session } from './session.ts';
 
-/** An overloaded node answers sooner than this, at least with a refusal or to a ping. */
+/** Silence for this long counts as an outage. An overloaded node answers sooner, at least with a refusal or to a ping. */
 const outageAfterMs = 2000;
 
 export class Peers {
@@ -18,7 +18,7 @@ export class Peers {
   readonly #peers = new Map<string, Peer>();
   /** The peers that have a session, in the order of their dials. */
   readonly #connected = new Set<Peer>();
-  /** The peers that are down or unreached. Nearly always there are none, and then requests need not rank their nodes. */
+  /** The peers that are down or unreached. The set is nearly always empty, and then requests need not rank their nodes. */
   readonly #failed = new Set<Peer>();
 
   constructor(ports: ClientPorts, handlers: PeerHandlers) {
@@ -46,7 +46,7 @@ export class Peers {
     return peer;
   }
 
-  /** Forgets all other addresses, unless they still have a link. Servers come and go for years. */
+  /** Forgets all other addresses, unless they still have a link. Otherwise the map would grow for years as servers come and go. */
   keepOnly(addresses: readonly string[]): void {
     const kept = new Set(addresses);
     for (const [address, peer] of this.#peers) {
@@ -68,14 +68,14 @@ export class Peers {
     return new KvError(isConnected ? 'TIMEOUT' : 'UNREACHABLE', 'no node answered, so the request was not sent');
   }
 
-  /** Once one address is unreached, the new ones probably are too. */
+  /** True for an unreached address, and for a new address while any other address is unreached. */
   isProbablyUnreached(address: string): boolean {
     if (this.#failed.size === 0) return false;
     const { state } = this.at(address);
     return state === 'unreached' || (state === 'new' && [...this.#failed].some((peer) => peer.state === 'unreached'));
   }
 
-  /** The same addresses, those of nodes that are down behind the others. Unreached addresses come last. Both are probed here. */
+  /** Orders the addresses: usable nodes first, then nodes that are down, then unreached addresses. It also probes the last two groups. */
   bestFirst(addresses: readonly string[]): readonly string[] {
     if (this.#failed.size === 0) return addresses;
     const [ready, avoided, unreached]: [string[], string[], string[]] = [[], [], []];
@@ -91,7 +91,7 @@ export class Peers {
     return [...ready, ...avoided, ...unreached];
   }
 
-  /** True if no session to these addresses is open, and there is reason to think that none will be soon. */
+  /** True if no session to these addresses is open, and no session is likely to open soon. */
   areOutOfReach(addresses: readonly string[]): boolean {
     if (this.#failed.size === 0 || this.#isAnyOpen(addresses)) return false;
     return addresses.some((each) => this.isProbablyUnreached(each)) || this.#haveFailed(addresses);

@@ -80,7 +80,7 @@ export interface ClientPorts {
   readonly transport: Transport;
   /** Warns of a call that works, but probably not as intended. It may be called often. Default: no warnings. */
   readonly warn?: ((code: string, message: string) => void) | undefined;
-  /** Replaces the quorum that a call asks for, in an eventual keyspace. Default: it stays. */
+  /** Replaces the quorum that a call asks for, in an eventual keyspace. Default: the quorum is unchanged. */
   readonly fitQuorum?: ((asked: RequestedQuorum) => RequestedQuorum) | undefined;
   /** Milliseconds by which the nodes' time is ahead of a date that a test has faked. `expiresAt` is shifted by it. Default: 0. */
   readonly dateOffsetMs?: (() => number) | undefined;

@@ -24,9 +24,9 @@ const hello = {
 
 let time: VirtualTime;
 let node: LinkHandlers;
-/** Frames that left, but for the hello. */
+/** The frames that the session has sent, except the hello. */
 let sent: Frame[];
-/** What became of the requests, in the order in which they were told. */
+/** The outcomes of the requests, in the order of their callbacks. */
 let told: string[];
 let session: Session;
 let isClosed: boolean;
@@ -65,7 +65,7 @@ function put(bytes: number): Message & { readonly type: 'put' } {
   return { type: 'put', key, value, contentType: '', codec: 0, rawLength: bytes, ttlMs: 0 };
 }
 
-/** Returns what forgets it. */
+/** Makes a request, and returns a function that abandons it. */
 function ask(
   name: string,
   bytes: number,
@@ -87,14 +87,14 @@ function ask(
 
 const receipt = { mode: 'strict', epoch: 1, needed: 1, got: 1, replicas: [], repairs: noRepairs } as const;
 
-/** To the request that left as the `index`th. */
+/** Answers the request that was sent at position `index`. */
 function answer(index: number): void {
   const operationId = sent[index]?.header.operationId ?? 0;
   node.received(encodeFrame({ ...header, operationId }, { type: 'get-reply', found: 'absent', receipt }));
 }
 
-describe('a session', () => {
-  it('sends what it was asked before the hello in its order, and hands out answers in any', () => {
+describe('Session', () => {
+  it('sends requests made before the hello in order, and delivers answers in any order', () => {
     for (const name of ['a', 'b', 'c']) ask(name, 10);
     expect(sent).toEqual([]);
     greet();
@@ -104,15 +104,18 @@ describe('a session', () => {
     expect(told).toEqual(['c', 'a']);
   });
 
-  it.each([greet, () => node.opened()])('reports why the node ends it, after its hello or in place of one', (begin) => {
-    ask('a', 10);
-    begin();
-    const error = { type: 'error', code: 'UNAUTHENTICATED', message: 'show a certificate' } as const;
-    node.received(encodeFrame({ ...header, operationId: 0 }, error));
-    expect(told).toEqual(['a: the node refused: show a certificate']);
-  });
+  it.each([greet, () => node.opened()])(
+    'reports why the node closes the link, after or instead of its hello',
+    (begin) => {
+      ask('a', 10);
+      begin();
+      const error = { type: 'error', code: 'UNAUTHENTICATED', message: 'show a certificate' } as const;
+      node.received(encodeFrame({ ...header, operationId: 0 }, error));
+      expect(told).toEqual(['a: the node refused: show a certificate']);
+    },
+  );
 
-  it('sends so much that is unanswered, 7 MiB, and the rest in its order as answers come', () => {
+  it('keeps at most 7 MiB unanswered, and sends the rest in order as answers arrive', () => {
     greet();
     for (let n = 0; n < 20; n += 1) ask(`${n}`, mebibyte);
     expect(sent).toHaveLength(7);
@@ -123,7 +126,7 @@ describe('a session', () => {
     expect(sent.map((frame) => frame.header.operationId)).toEqual([1, 2, 3, 4, 5, 6, 7, 8, 9, 10]);
   });
 
-  it('reports a request that cannot be written, and goes on with the others', () => {
+  it('reports a request that cannot be encoded, and sends the other requests', () => {
     ask('a', 10);
     ask('b', 10, undefined, { ttlMs: -1 });
     ask('c', 10);
@@ -134,7 +137,7 @@ describe('a session', () => {
     expect(isClosed).toBe(false);
   });
 
-  it('sends one that fits only in part, and then nothing until there is room again', () => {
+  it('sends a request that overflows the window, and then nothing until there is room again', () => {
     greet();
     for (let n = 0; n < 6; n += 1) ask(`${n}`, mebibyte);
     ask('large', 3 * mebibyte);
@@ -145,13 +148,13 @@ describe('a session', () => {
     expect(sent).toHaveLength(8);
   });
 
-  it('lets thousands of small ones pass', () => {
+  it('sends thousands of small requests at once', () => {
     greet();
     for (let n = 0; n < 10_000; n += 1) ask(`${n}`, 100);
     expect(sent).toHaveLength(10_000);
   });
 
-  it('sends what waits before what is asked on an answer', () => {
+  it('sends waiting requests before a request that an answer handler makes', () => {
     greet();
     for (let n = 0; n < 7; n += 1) ask(`${n}`, mebibyte, () => void ask('later', 10));
     ask('waited', 20);
@@ -159,7 +162,7 @@ describe('a session', () => {
     expect(sent.slice(7).map(({ message }) => message.type === 'put' && message.value.length)).toEqual([20, 10]);
   });
 
-  it('never sends what was forgotten while it waited, nor asks for its header', () => {
+  it('never sends a request that was abandoned while it waited', () => {
     greet();
     for (let n = 0; n < 7; n += 1) ask(`${n}`, mebibyte);
     const forget = ask('forgotten', 30);
@@ -169,7 +172,7 @@ describe('a session', () => {
     expect(sent.slice(7).map(({ message }) => message.type === 'put' && message.value.length)).toEqual([40]);
   });
 
-  it('sends of what waited what it is when it leaves', () => {
+  it('builds the message of a waiting request only when it is sent', () => {
     greet();
     for (let n = 0; n < 7; n += 1) ask(`${n}`, mebibyte);
     let bytes = 20;
@@ -183,7 +186,7 @@ describe('a session', () => {
     expect(sent.slice(7).map(({ message }) => message.type === 'put' && message.value.length)).toEqual([30]);
   });
 
-  it('counts what was forgotten after it was sent until it is answered', () => {
+  it('keeps an abandoned request in the window until it is answered', () => {
     greet();
     const forget = Array.from({ length: 7 }, (_, n) => ask(`${n}`, mebibyte));
     ask('waits', 10);
@@ -194,7 +197,7 @@ describe('a session', () => {
     expect(told).toEqual([]);
   });
 
-  it('notifies every request that is not forgotten when the link is lost, sent or not', () => {
+  it('notifies all sent and unsent requests of a lost link, except abandoned requests', () => {
     greet();
     const forget = ask('forgotten', mebibyte);
     for (let n = 1; n < 7; n += 1) ask(`${n}`, mebibyte);
@@ -218,7 +221,7 @@ describe('a session', () => {
     expect(session.isStuck).toBe(false);
   });
 
-  it('is stuck, however little was asked, once an answer is overdue and the node is silent', async () => {
+  it('is stuck even with a nearly empty window once an answer is overdue and the node is silent', async () => {
     greet();
     ask('forgotten', 10)();
     await time.pass(10_000);
@@ -227,7 +230,7 @@ describe('a session', () => {
     expect(session.isStuck).toBe(true);
   });
 
-  it('is not stuck while an answer may still come, or while somebody waits for each', async () => {
+  it('is not stuck while no request is abandoned, or within the grace period', async () => {
     greet();
     const forget = Array.from({ length: 7 }, (_, n) => ask(`${n}`, mebibyte));
     await time.pass(60_000);
@@ -252,7 +255,7 @@ describe('a session', () => {
     expect(session.isStuck).toBe(false);
   });
 
-  it('is stuck by the answer that is due first, whichever was asked for or forgotten first', async () => {
+  it('is stuck once the earliest deadline is overdue, in whatever order requests were made or abandoned', async () => {
     greet();
     const forget = [60_000, 5000, 30_000].map((deadlineMs) =>
       ask('forgotten', 2 * mebibyte, undefined, { deadlineMs }),

@@ -90,7 +90,9 @@ const overheadBytes = 512;
 /** A write takes several iterations of a node's event loop. Where a ping waits longer than this, a write waits for seconds. */
 const maxPingWaitMs = 500;
 
-/** A node answers every request by its deadline, even an abandoned one. A paused node resumes where it stopped, so it gets this much more. */
+/**
+ * A node answers every request by its deadline, even an abandoned one. A paused node resumes where it stopped, so it gets this much more.
+ */
 const graceMs = 10_000;
 
 /** How long a node may take to accept a link and to say hello, unless `connect` has more time. */
@@ -120,7 +122,7 @@ export function isTooLarge(answer: Message): boolean {
 
 export class Session {
   readonly address: string;
-  /** When the request that the node answered last was sent. A ping does not count, because it skips the node's queue. */
+  /** The send time of the most recently answered request. A ping does not count, because it skips the node's queue. */
   lastAnswered = 0;
   /** True if the last bytes have completed no frame. */
   isMidFrame = false;
@@ -131,7 +133,7 @@ export class Session {
   readonly #greeting: Timer;
   /** Requests that were sent and not answered. */
   readonly #sent = new OpenRequests<PendingRequest>();
-  /** The bytes that they take of the window. */
+  /** The bytes that the sent requests take of the window. */
   #sentBytes = 0;
   /** The unsent requests, in order. Invariant of an open session: empty unless the window is full. */
   readonly #unsent = new Set<PendingRequest>();
@@ -146,7 +148,7 @@ export class Session {
   /** The operation id of the {@link ping} that has no answer yet. */
   #pingId: number | undefined;
   #pingedAt = 0;
-  /** The round trip of the last ping, or of a quicker answer since. */
+  /** The round trip of the last ping, or of a later answer that was quicker. */
   #lagMs = 0;
   /** When the last overdue ping was answered. */
   #behindAt = Number.NEGATIVE_INFINITY;
@@ -231,7 +233,7 @@ export class Session {
    * for {@link graceMs}. The operating system may need a quarter of an hour to notice that a node is gone.
    */
   get isStuck(): boolean {
-    // Every request checks this, and thousands of answers may be owed. So it walks them only when one may be overdue.
+    // Every request checks this, and thousands of requests may be open. So they are scanned only when one may be overdue.
     if (this.#noneOverdueUntil === Number.POSITIVE_INFINITY) return false;
     const now = this.#clock.monotonicMs();
     if (now <= this.#noneOverdueUntil || !(this.#isFull || now - this.#heardAt > graceMs)) return false;
@@ -269,7 +271,9 @@ export class Session {
     this.#noneOverdueUntil = Math.min(this.#noneOverdueUntil, pending.deadline + graceMs);
   }
 
-  /** Asks for something that a node answers at once. The answer only moves {@link heardAt}: it does not show that the node serves. */
+  /**
+   * Sends a request that a node answers at once. The answer only moves {@link heardAt}, and does not show that the node serves requests.
+   */
   ping(): void {
     if (this.#state !== 'open' || this.#pingId !== undefined) return;
     this.#pingId = this.#sent.nextId();
@@ -410,7 +414,7 @@ export interface PendingRequest {
   waiter: Waiter | undefined;
   /** 0 until the request is sent. The fields below are set then too. */
   operationId: number;
-  /** The bytes that it takes of the window. */
+  /** The bytes that the request takes of the window. */
   bytes: number;
   /** The deadline that the node got, or else the moment when the request was abandoned, in monotonic milliseconds. */
   deadline: number | undefined;

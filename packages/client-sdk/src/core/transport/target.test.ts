@@ -4,7 +4,7 @@ import { parseTarget, splitAddress } from './target.ts';
 
 const pem = '-----BEGIN CERTIFICATE-----';
 
-describe('where a cluster is', () => {
+describe('parseTarget', () => {
   it.each([
     ['kv://127.0.0.1:7400', ['127.0.0.1:7400'], undefined],
     ['kv://a:1,b:2/', ['a:1', 'b:2'], undefined],
@@ -18,7 +18,7 @@ describe('where a cluster is', () => {
     expect(parseTarget(text)).toEqual({ nodes, timeoutMs });
   });
 
-  it('may be an object', () => {
+  it('accepts an object, and trims and deduplicates its nodes', () => {
     expect(parseTarget({ nodes: [' a:1 ', 'a:1'], timeoutMs: 10 })).toEqual({ nodes: ['a:1'], timeoutMs: 10 });
   });
 
@@ -40,18 +40,18 @@ describe('where a cluster is', () => {
     expect(() => parseTarget(text)).toThrow(KvError);
   });
 
-  it('refuses no node and no time', () => {
+  it('refuses an empty list of nodes and an invalid timeout', () => {
     expect(() => parseTarget({ nodes: [] })).toThrow(/at least one node/);
     expect(() => parseTarget({ nodes: ['a'], timeoutMs: 0 })).toThrow(/1 to 2\^31-1 ms/);
     expect(() => parseTarget({ nodes: ['a'], timeoutMs: Number.NaN })).toThrow(/1 to 2\^31-1 ms/);
   });
 
-  it.each(['kvs://a', { nodes: ['a'], tls: true }])('%j is met by TLS, with the CAs of this system', (target) => {
+  it.each(['kvs://a', { nodes: ['a'], tls: true }])('%j uses TLS with the CAs of the system', (target) => {
     expect(parseTarget(target).tls?.()).toEqual({});
     expect(parseTarget('kv://a').tls).toBeUndefined();
   });
 
-  it('asks a function for certificates each time, the first time at once', () => {
+  it('calls a tls function once when parsing, and again for each use', () => {
     let asked = 0;
     const target = parseTarget('kvs://a', { tls: () => ({ ca: `${pem}${(asked += 1)}` }) });
     expect(asked).toBe(1);
@@ -70,7 +70,7 @@ describe('where a cluster is', () => {
     [{ token: 'kv_abcdefgh_x' }, 'a token needs an encrypted connection'],
     [{ token: 'secret', tls: true }, 'a token begins with kv_'],
     [{ password: 'x' }, 'did you mean token?'],
-  ])('%j says what to write', (options, message) => {
+  ])('refuses %j with advice', (options, message) => {
     expect(() => parseTarget({ nodes: ['a'], ...options })).toThrow(message);
   });
 
@@ -82,12 +82,12 @@ describe('where a cluster is', () => {
     expect(parseTarget({ nodes: ['a'], tls: { ca } }).tls?.()).toEqual({ ca: pem });
   });
 
-  it('reads certificates with a comment in an old encoding', () => {
+  it('reads certificates with a comment in Latin-1', () => {
     const ca = Buffer.from(`Größe\n${pem}`, 'latin1');
     expect(parseTarget({ nodes: ['a'], tls: { ca } }).tls?.()).toEqual({ ca: `Gr\ufffd\ufffde\n${pem}` });
   });
 
-  it('takes a token over TLS, and to this machine, and asks a function for it each time', () => {
+  it('accepts a token over TLS or for a loopback address, and calls a token function for each use', () => {
     const tokens = ['kv_abcdefgh_1', 'kv_abcdefgh_2'];
     const { token } = parseTarget({ nodes: ['a'], tls: true, token: () => tokens.shift() ?? '' });
     expect(token?.()).toBe('kv_abcdefgh_2');
@@ -96,7 +96,7 @@ describe('where a cluster is', () => {
     }
   });
 
-  it('splits what it accepts', () => {
+  it('splitAddress returns the host and the port, which defaults to 7400', () => {
     expect(splitAddress('[::1]:80')).toEqual({ host: '::1', port: 80 });
     expect(splitAddress('a')).toEqual({ host: 'a', port: 7400 });
   });

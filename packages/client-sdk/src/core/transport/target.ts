@@ -23,8 +23,8 @@ export interface ConnectOptions {
   readonly dataCentre?: string | undefined;
   /**
    * The time for each call that does not name its own, in milliseconds, 1 to 2^31-1. Default 5000. It pauses while the call waits in the
-   * client's queues or for busy nodes, so a call can take longer. If it is given, `connect` also waits this long for the cluster; if not, it
-   * tries each address once.
+   * client's queues or for busy nodes, so a call can take longer. If it is given, `connect` also waits this long for the cluster; if not,
+   * it tries each address once.
    */
   readonly timeoutMs?: number | undefined;
   /**
@@ -46,9 +46,9 @@ export const defaultTimeoutMs = 5000;
 export interface Target {
   readonly nodes: readonly string[];
   readonly dataCentre?: string;
-  /** Undefined: the caller gave none. */
+  /** Undefined if the caller gave no timeout. */
   readonly timeoutMs: number | undefined;
-  /** Undefined: only `wss://` is encrypted. */
+  /** If undefined, only `wss://` is encrypted. */
   readonly tls?: (() => TlsOptions) | undefined;
   /** Undefined if a certificate identifies the client, or the cluster needs no credentials. */
   readonly token?: (() => string) | undefined;
@@ -79,7 +79,7 @@ export function parseTarget(given: ConnectTarget, credentials?: Credentials): Ta
   return { ...parsed, dataCentre };
 }
 
-/** Returns the URL without the parameter `data-centre`, and the value of that. @throws KvError INVALID_TARGET */
+/** Returns the URL without the parameter `data-centre`, and the value of that parameter. @throws KvError INVALID_TARGET */
 function takeDataCentre(url: string): [rest: string, dataCentre?: string] {
   const match = /(?<=[?&])data-centre=([^&#]*)&?/.exec(url);
   if (match === null) return [url];
@@ -142,7 +142,7 @@ export function splitAddress(address: string): { readonly host: string; readonly
   return { host, port };
 }
 
-/** Its result has no `tls`. */
+/** Validates and normalises the options. The result has no `tls`. */
 function checkedTarget({ nodes, timeoutMs, tls = false, token, tracer }: ConnectOptions): Target {
   if (!Array.isArray(nodes)) throw invalid(`nodes is a list such as ['127.0.0.1:7400'], got ${quote(String(nodes))}`);
   if (nodes.length === 0) throw invalid('needed the address of at least one node, got none');
@@ -183,7 +183,7 @@ function checkUrls(addresses: readonly string[], tls: TlsOptions | boolean): voi
   );
 }
 
-/** Otherwise a token would be looked up as the name of a host. @throws KvError INVALID_TARGET */
+/** Refuses credentials in an address, because a token would otherwise be looked up as a host name. @throws KvError INVALID_TARGET */
 function refuseCredentials(text: string): void {
   if (!text.includes('@') && !hasToken(text)) return;
   throw invalid(`an address holds no credentials: pass the option token, or set KV_TOKEN; got ${quote(text)}`);

@@ -1,4 +1,4 @@
-/** A client whose token is replaced, or taken from it, while it is connected. */
+/** Tests a client whose token is replaced or revoked while it is connected. */
 import { beforeEach, describe, expect, it } from 'vitest';
 import { refuse } from '../../testing/fake-answers.ts';
 import { FakeCluster } from '../../testing/fake-cluster.ts';
@@ -21,7 +21,7 @@ beforeEach(async () => {
   values = kv.keyspace();
   lost = [];
   kv.observe({ nodeLost: ({ address }) => void lost.push(address) });
-  // Connections to all nodes.
+  // Opens connections to all nodes.
   for (let key = 0; key < 10; key += 1) await cluster.settle(values.set(`${key}`, key));
 });
 
@@ -30,7 +30,7 @@ function connect(): Promise<KvClient> {
 }
 
 describe('a token', () => {
-  it('that is replaced while calls are under way fails none of them', async () => {
+  it('can be replaced while calls are in flight, and no call fails', async () => {
     token = second;
     cluster.tokens = new Set([first, second]);
     await cluster.settle(values.set('a', 1));
@@ -45,7 +45,7 @@ describe('a token', () => {
     expect(cluster.time.pending).toBe(0);
   });
 
-  it('that was revoked ends calls soon, and says why', async () => {
+  it('that was revoked makes calls fail soon with UNAUTHENTICATED', async () => {
     cluster.tokens = new Set();
     const startedAt = cluster.time.now;
     for (const call of [values.set('a', 1), values.set('b', 1)]) {
@@ -59,7 +59,7 @@ describe('a token', () => {
     expect(cluster.time.now - startedAt).toBeLessThan(500);
   });
 
-  it('that one node does not know yet is good at the others', async () => {
+  it('that one node does not know yet works at the other nodes', async () => {
     cluster.node(1).isBehind = true;
     cluster.stop(cluster.node(1));
     cluster.node(1).isUp = true;
@@ -67,7 +67,7 @@ describe('a token', () => {
     for (let key = 0; key < 10; key += 1) await cluster.settle(values.set(`${key}`, key));
   });
 
-  it('that is not valid when a client connects is named, with the nodes', async () => {
+  it('that is invalid makes connect fail with the address and the reason', async () => {
     token = second;
     await expect(connect()).rejects.toMatchObject({
       code: 'UNAUTHENTICATED',
@@ -75,7 +75,7 @@ describe('a token', () => {
     });
   });
 
-  it('is not sent to another machine where nothing is encrypted', async () => {
+  it('is not sent to another machine without TLS', async () => {
     const elsewhere = cluster.node(1);
     elsewhere.address = '10.0.0.2:7400';
     elsewhere.received.length = 0;
@@ -85,7 +85,7 @@ describe('a token', () => {
     expect(elsewhere.received).toEqual([]);
   });
 
-  it('that lacks a right is refused by the first node', async () => {
+  it('that lacks a right fails with FORBIDDEN without a retry', async () => {
     cluster.everywhere(refuse('FORBIDDEN'));
     const before = cluster.nodes.flatMap((node) => node.got('put')).length;
     expect(await cluster.failure(values.set('a', 1))).toMatchObject({ code: 'FORBIDDEN', outcome: 'rejected' });

@@ -12,7 +12,7 @@ describe('a target with URLs', () => {
     [{ nodes: ['WSS://a'], token, tls: true }, { nodes: ['wss://a'] }],
     [{ nodes: ['wss://a'], tls: { ca: undefined } }, { nodes: ['wss://a'] }],
     [{ nodes: ['ws://localhost/kv', 'wss://a'], token }, { nodes: ['ws://localhost/kv', 'wss://a'] }],
-  ])('%j is read', (target, read) => {
+  ])('parseTarget accepts %j', (target, read) => {
     expect(parseTarget(target)).toMatchObject({ ...read, tls: undefined });
   });
 
@@ -27,7 +27,7 @@ describe('a target with URLs', () => {
     [{ nodes: ['ws://a'], token }, 'write wss://'],
     [{ nodes: ['ws://localhost.example.com'], token }, 'write wss://'],
     [{ nodes: ['wss://a'], tls: { ca: '-----BEGIN ' } }, 'a WebSocket takes no certificates'],
-  ])('%j is refused', (target, message) => {
+  ])('parseTarget refuses %j without quoting a secret', (target, message) => {
     expect(() => parseTarget(target)).toThrow(message);
     expect(() => parseTarget(target)).not.toThrow(/secret|abcdefgh/);
   });
@@ -39,7 +39,7 @@ describe('a target in a runtime that has only WebSockets', () => {
     ['kvs://a', ['wss://a:7400']],
     [{ nodes: ['a:1'], tls: true, token }, ['wss://a:1']],
     ['wss://a/kv', ['wss://a/kv']],
-  ])('%j has URLs', (target, nodes) => {
+  ])('parseWebTarget turns %j into URLs', (target, nodes) => {
     expect(parseWebTarget(target).nodes).toEqual(nodes);
   });
 
@@ -70,7 +70,7 @@ describe('a client with the URL of a load balancer', () => {
     expect(cluster.dials).toEqual([url, url]);
   });
 
-  it('does not retry a write of a sibling, which the next node would take for a second one', async () => {
+  it('does not retry a sibling write, which the next node would treat as a second write', async () => {
     expect((await cluster.failure(kv.keyspace('carts').set('key', 1))).code).toBe('WRITE_UNKNOWN');
     expect(cluster.node(1).got('put-sibling')).toEqual([]);
     expect((await cluster.settle(kv.keyspace('carts').set('key', 1))).outcome).toBe('applied');

@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { fromBase64url, toBase64url } from './base64url.ts';
 
 describe('base64url', () => {
-  it('is what Node makes of the same bytes, and comes back', () => {
+  it('matches the encoding of Node, and survives a round trip', () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 100 }), (bytes) => {
         const text = toBase64url(bytes);

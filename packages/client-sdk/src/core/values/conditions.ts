@@ -6,15 +6,15 @@ import { KvError } from './errors.ts';
 import type { Conditions } from './options.ts';
 import type { Receipt } from './receipt.ts';
 
-/** The end of the actor in the version of a key without a value. Actors are random, so no write has it. */
+/** The suffix of the actor that marks the version of a key without a value. Actors are random, so no write has this suffix. */
 const absentMark = 'fffffffffffffff0';
 
 const neverWritten: Version = { ms: 0, counter: 0, actor: '0'.repeat(32) };
 
 /**
- * The version that callers get for a key without a value in a strong keyspace. As a condition it means "still has no value". The version of
- * the tombstone cannot serve for this: tombstones are purged, and that of an expired lock has the version that the old holder knows. The
- * marked version keeps the form of a version, and its place in their order.
+ * The version that callers get for a key without a value in a strong keyspace. As a condition it means "still has no value". The
+ * tombstone's version cannot serve for this: tombstones are purged, and the tombstone of an expired lock has the version that the old
+ * holder knows. The marked version keeps the form of a version, and its place in the order of versions.
  * @param last the version of the deletion or of the expired value; undefined if the key has none
  */
 export function absentVersion(last: Version = neverWritten): Version {
@@ -46,7 +46,7 @@ function parseCondition(ifMatch: string, name: string): Version {
   }
 }
 
-/** @param version the version of the key's value; undefined if it has none */
+/** True if the key meets the condition. @param version the version of the key's value, or undefined if the key has no value */
 export function holds(condition: ChangeCondition, version: Version | undefined): boolean {
   return (
     condition.type === 'none' || sameVersion(version, condition.type === 'version' ? condition.version : undefined)
@@ -66,7 +66,7 @@ export function refuseCondition(keyspace: string, options: Conditions): void {
   throw new KvError('NOT_SUPPORTED', needsStrongKeyspace(option, keyspace));
 }
 
-/** @param version the version of the key's value; undefined if it has none */
+/** @param version the version of the key's value, or undefined if the key has no value */
 export function conflictError({ version, receipt }: { version: Version | undefined; receipt: Receipt }): KvError {
   const current = formatVersion(version ?? absentVersion());
   const found = version === undefined ? 'the key has no value' : `the key has the version ${current}`;

@@ -47,14 +47,14 @@ describe('an error that is logged', () => {
     { nodes: token },
     { nodes: ['a'], tls: 'MadeUp' },
     new URL(`kvs://app:${token}@a:1`),
-  ])('has no secret of the target %s, and nothing is dialled', async (target) => {
+  ])('contains no secret of the target %s, and nothing is dialled', async (target) => {
     cluster.dials.length = 0;
     expectSilenceOn('MadeUp', await cluster.failure(connectWith(cluster.ports, target as string)));
     expect(cluster.dials).toEqual([]);
   });
 
   it.each(['hidden', '{"a": hidden}', '["hidden", 12345678901234567, x]', '[1318796827993409899]'])(
-    'has nothing of the stored text %s, which the program still finds in it',
+    'contains no part of the stored text %s, although error.raw has it',
     async (text) => {
       cluster.everywhere(found(cluster, 'application/json', bytesOf(text)));
       const error = await cluster.failure(kv.keyspace().get('a'));
@@ -63,7 +63,7 @@ describe('an error that is logged', () => {
     },
   );
 
-  it('has no siblings, and no values that were read beside a failure', async () => {
+  it('contains no siblings, and no values of the other keys of a failed getMany', async () => {
     const sibling = { version: aVersion, contentType: 'text/plain', codec: 0, rawLength: 6, value: bytesOf('hidden') };
     cluster.everywhere((message) => {
       const siblings = message.type === 'get-siblings' && message.key.length === 1 ? [sibling] : [sibling, sibling];
@@ -75,7 +75,7 @@ describe('an error that is logged', () => {
     for (const error of [several, some]) expectSilenceOn('hidden', error);
   });
 
-  it('has no value that a schema quotes', async () => {
+  it('contains no value that a schema quotes', async () => {
     const issues = [
       { message: 'Expected number but received "\\nHidden"', path: ['pin'], input: 'hidden' },
       { message: 'Required', path: ['name'] },
@@ -87,7 +87,7 @@ describe('an error that is logged', () => {
     expect(error.cause).toBe(issues);
   });
 
-  it('has no value that was passed in the wrong place', async () => {
+  it('contains no value that was passed as the wrong argument', async () => {
     const values = kv.keyspace('strong');
     const wrong = 'hidden' as never;
     for (const call of [
@@ -102,7 +102,7 @@ describe('an error that is logged', () => {
 
 describe('the stack of an error', () => {
   const { stackTraceLimit } = Error;
-  // Node's default. The test runner has a higher one.
+  // Uses Node's default limit. The test runner sets a higher limit.
   beforeEach(() => void (Error.stackTraceLimit = 10));
   afterEach(() => void (Error.stackTraceLimit = stackTraceLimit));
 
@@ -141,7 +141,7 @@ describe('the stack of an error', () => {
     }
   }
 
-  it.each(calls)('of %s names the caller: after a timeout, a refusal or a wrong key', async (_, call) => {
+  it.each(calls)('from %s names the caller after a timeout, a refusal or an invalid key', async (_, call) => {
     for (const [behaviour, key] of [
       [() => 'silence' as const, 'a'],
       [refuse('FORBIDDEN'), 'a'],
@@ -154,7 +154,7 @@ describe('the stack of an error', () => {
     }
   });
 
-  it('of list names the caller', async () => {
+  it('from keyspaces.list names the caller', async () => {
     for (const node of cluster.nodes) node.isDumb = true;
     const error = await cluster.settle(theCaller(() => kv.keyspaces.list({ timeoutMs: 50 }), ''));
     expect((error as KvError).stack).toContain('theCaller');
@@ -172,7 +172,7 @@ describe('instanceof KvError', () => {
       expect(value instanceof KvError).toBe(false);
   });
 
-  it('still tells a subclass from its base', () => {
+  it('does not treat a plain KvError as an instance of a subclass', () => {
     class Special extends KvError {}
     expect(new Special('CLOSED', 'closed') instanceof Special).toBe(true);
     expect(new KvError('CLOSED', 'closed') instanceof Special).toBe(false);

@@ -225,7 +225,7 @@ const retryableCodes: ReadonlySet<KvErrorCode> = new Set([
   'REFUSED',
 ]);
 
-/** Refuses a call that cannot begin in time. One error serves all, because an overloaded client refuses thousands a second. */
+/** The error for a call that cannot begin in time. All such calls share it, because an overloaded client refuses thousands a second. */
 export const shedError: KvError = new KvError(
   'BUSY',
   'the nodes were overloaded, so the request was not sent: try again later',

@@ -25,7 +25,7 @@ export interface JsonFlawOptions {
  */
 const maxDepth = 10_000;
 
-/** It has no path, which would be as long as the value is deep. */
+/** This flaw has no path, because the path would be as long as the value is deep. */
 export const tooDeep: JsonFlaw = { what: `more than ${maxDepth} levels of nesting`, advice: undefined, path: [] };
 
 /** Returns a flaw of the value, or undefined if JSON keeps all of it. Reports `-0` only if there is no other flaw. */
@@ -123,7 +123,7 @@ function isHeld(value: unknown): boolean {
   return typeof value === 'string' || typeof value === 'boolean' || value === null;
 }
 
-/** True for a plain object of any realm: it has no prototype, or its prototype has none. */
+/** True for a plain object of any realm: it has no prototype, or its prototype has no prototype. */
 export function isPlain(value: object): boolean {
   const prototype: unknown = Object.getPrototypeOf(value);
   return prototype === null || Object.getPrototypeOf(prototype) === null;

@@ -38,7 +38,7 @@ class Point {
 const cycle: { list: unknown[] } = { list: [] };
 cycle.list.push({ back: cycle });
 
-describe('what JSON cannot hold', () => {
+describe('toJson with a value that JSON cannot represent', () => {
   it.each([
     ['undefined', undefined],
     ['NaN', NaN],
@@ -65,11 +65,11 @@ describe('what JSON cannot hold', () => {
     ['Map at a', { a: { toJSON: () => new Map() } }],
     ['NaN at a', { a: Object(NaN) as unknown }],
     ['a cycle at list[0].back', cycle],
-  ])('is refused by name and place: %s', (expected, value) => {
+  ])('names the invalid part and its path: %s', (expected, value) => {
     expect(refusalOf(value)).toContain(`got ${expected}`);
   });
 
-  it('is refused where it is nested too deeply, or cannot say what it is', () => {
+  it('refuses a value that is nested too deeply, or whose toJSON throws', () => {
     expect(refusalOf(nest([], 100_000))).toContain('cannot be written as JSON');
     const failing = { a: { toJSON: () => JSON.parse('}') as unknown } };
     expect(refusalOf(failing)).toMatch(/got what throws SyntaxError.* at a$/);
@@ -79,7 +79,7 @@ describe('what JSON cannot hold', () => {
     ['arrays', (value: unknown) => [value]],
     ['objects', (value: unknown) => ({ value })],
     ['results of toJSON', (value: unknown) => ({ toJSON: () => [value] })],
-  ])('is refused beyond 10,000 levels of %s, also where JSON.stringify has no limit', (_, wrap) => {
+  ])('refuses more than 10,000 levels of %s, even if JSON.stringify has no limit', (_, wrap) => {
     const stringify = vi.spyOn(JSON, 'stringify').mockReturnValue('[]');
     const refusals = [10_000, 10_001].map((levels) => refusalOf(nest(1, levels, wrap)));
     stringify.mockRestore();
@@ -87,7 +87,7 @@ describe('what JSON cannot hold', () => {
   });
 });
 
-describe('what JSON holds', () => {
+describe('toJson', () => {
   it.each([
     [{ at: new Date(0), url: new URL('http://a/b') }, '{"at":"1970-01-01T00:00:00.000Z","url":"http://a/b"}'],
     [{ a: undefined, b: null, c: [] }, '{"b":null,"c":[]}'],
@@ -97,24 +97,24 @@ describe('what JSON holds', () => {
     [[Object(1), Object('a'), Object(true)], '[1,"a",true]'],
     [{ half: '\ud800' }, '{"half":"\\ud800"}'],
     [{ a: [-0, 0], b: -0.5 }, '{"a":[-0,0],"b":-0.5}'],
-  ])('is written as always: %j', (value, text) => {
+  ])('writes standard JSON for %j', (value, text) => {
     expect(toJson(value, {})).toBe(text);
     expect(toJson(value, { bigint: true })).toBe(text);
   });
 
-  it('is found however deeply it is nested, as far as it can be written', () => {
+  it('finds an invalid part 3,000 levels deep', () => {
     expect(refusalOf(nest(NaN, 3000))).toContain(`got NaN at ${'[0]'.repeat(3000)}`);
   });
 
-  it('may come twice in a value that has no cycle', () => {
+  it('does not mistake a repeated object for a cycle', () => {
     const twice = { a: 1 };
     expect(toJson([twice, twice], {})).toBe('[{"a":1},{"a":1}]');
     expect(refusalOf([twice, -0, twice, 1n])).toContain('got BigInt at [3]');
   });
 });
 
-describe('numbers that other languages wrote', () => {
-  it('are refused where they would be rounded, and exact BigInts where those are wanted', () => {
+describe('large numbers in parseJson', () => {
+  it('are refused if they would be rounded, and are exact BigInts with bigint: true', () => {
     const text = '{"id": 1318796827993409899, "n": [-9007199254740993], "small": 7}';
     expect(() => parseJson(text, {})).toThrow('an integer in it would be rounded');
     const exact = { id: 1318796827993409899n, n: [-9007199254740993n], small: 7 };
@@ -135,13 +135,13 @@ describe('numbers that other languages wrote', () => {
     expect(toJson(read, { bigint: true })).toBe(text.replace(`"c":${long},"c":1e2`, '"c":100'));
   });
 
-  it('are found at a depth that the call stack does not reach', () => {
+  it('are found deeper than the call stack could recurse', () => {
     let read = parseJson(`${'['.repeat(30_000)}9007199254740993${']'.repeat(30_000)}`, { bigint: true });
     while (Array.isArray(read)) read = read[0];
     expect(read).toBe(9007199254740993n);
   });
 
-  it('come back from any place in any value', () => {
+  it('survive a round trip at any position in any value', () => {
     const large = fc.bigInt({ min: 2n ** 53n, max: 2n ** 200n }).chain((each) => fc.constantFrom(each, -each));
     const values = [large, fc.maxSafeInteger(), fc.string({ unit: fc.constantFrom(...'"\\ 19e-\n') })];
     fc.assert(
@@ -151,18 +151,18 @@ describe('numbers that other languages wrote', () => {
     );
   });
 
-  it.each(['1e400', '{"a":-1E0400}', '9'.repeat(400)])('are refused where there is no such number: %s', (text) => {
+  it.each(['1e400', '{"a":-1E0400}', '9'.repeat(400)])('are refused if they overflow a double: %s', (text) => {
     expect(() => parseJson(text, {})).toThrow(/too large/);
   });
 
-  it('are as ever in text, and where nothing is lost', () => {
+  it('are parsed as by JSON.parse inside strings, or if no integer is rounded', () => {
     const text =
       '{"a":"12345678901234567890","b":0.12345678901234567,"c":9007199254740991,"d":1e100,"a":1,"__proto__":2}';
     expect(parseJson(text, {})).toEqual(JSON.parse(text));
   });
 });
 
-it('every number and every value of JSON comes back as it was, with BigInts and without', () => {
+it('every number and every JSON value survives toJson and parseJson, with and without bigint', () => {
   fc.assert(
     fc.property(
       fc.oneof(fc.jsonValue(), fc.double({ noNaN: true, noDefaultInfinity: true }), fc.maxSafeInteger()),

@@ -51,7 +51,9 @@ export function parseJson(text: string, { bigint = false }: JsonOptions): unknow
   }
 }
 
-/** A walk is much quicker than a search in the text. It keeps its own stack, because `JSON.parse` reads values of any depth. */
+/**
+ * Walks the value, which is much quicker than searching the text. It keeps its own stack, because `JSON.parse` reads values of any depth.
+ */
 function hasLargeNumber(value: unknown): boolean {
   const left = [[value]];
   for (let parts = left.pop(); parts !== undefined; parts = left.pop()) {

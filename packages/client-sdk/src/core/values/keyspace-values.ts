@@ -8,7 +8,7 @@ import { alteredPath, isEqual, type Reading, storedFormOf, withMarks } from './s
 import { decodeValue, type EncodedValue, encodeInPlaceOf, encodeValue } from './value.ts';
 
 export interface ValueOptions<Value> extends JsonOptions {
-  /** Checks what is written, and checks and transforms what is read. */
+  /** Validates values that are written, and validates and transforms values that are read. */
   readonly schema?: StandardSchema<unknown, Value> | undefined;
   /** Reads return the stored bytes, whatever their content type says. Default false. */
   readonly raw?: boolean | undefined;
@@ -21,11 +21,11 @@ export interface StoredValue {
   readonly bytes: Uint8Array;
 }
 
-/** The write of an update, and the value that a read of it would give. */
+/** The encoded result of an update, and the value that a read would then return. */
 export interface Updated<Value> {
   readonly encoded?: EncodedValue;
   readonly value?: Value | undefined;
-  /** Makes the value if no schema has done so. Most callers do not want it, and parsing costs CPU time. */
+  /** Parses the value on demand if no schema has produced it. Most callers do not need the value, and parsing costs CPU time. */
   readonly parse?: (() => Value | undefined) | undefined;
 }
 
@@ -125,7 +125,7 @@ export class KeyspaceValues<Value> {
       value = await read(whole);
       if (isEqual(next, value)) return { encoded: whole, value };
     } catch {
-      // The error below says more.
+      // The error below is more informative.
     }
     const advice = "the keyspace's schema would read it back as another value: write its input with set and ifMatch";
     throw new KvError('SCHEMA', `update cannot change ${path.join('.') || 'the value'}, because ${advice}`);
@@ -168,7 +168,7 @@ function fail(error: unknown, key: Key, { bytes }: StoredValue): never {
 }
 
 async function encodedOnce(checked: Promise<unknown>, encode: () => MaybePromise<EncodedValue>): Promise<EncodedValue> {
-  // Its rejection must not count as unhandled while the second check runs.
+  // A rejection of the first check must not count as unhandled while the second check runs.
   checked.catch(() => undefined);
   try {
     return await encode();

@@ -7,10 +7,10 @@ const cluster = new FakeCluster();
 const kv = await cluster.connect();
 const values = kv.keyspace();
 
-/** As JavaScript programs write them, where no compiler looks. */
+/** Bypasses the compiler, as a JavaScript program does. */
 const any = (options: unknown): object => options as object;
 
-describe('an option that there is not', () => {
+describe('checkOptions', () => {
   it.each([
     ['ttl', 'ttlMs', () => values.set('a', 1, any({ ttl: 1000 }))],
     ['EX', 'ttlMs', () => values.set('a', 1, any({ EX: 10 }))],
@@ -31,7 +31,7 @@ describe('an option that there is not', () => {
     ['timeout', 'timeoutMs', () => kv.keyspaces.ensure('default', {}, any({ timeout: 10 }))],
     ['onCall', 'call', async () => kv.observe(any({ onCall: () => 1 }))],
     ['base', 'prefix', async () => kvDriver({ keyspace: values, ...any({ base: 'a' }) })],
-  ])('%s is refused by name, with a hint at %s', async (name, meant, call: () => Promise<unknown>) => {
+  ])('refuses the unknown option %s by name, and suggests %s', async (name, meant, call: () => Promise<unknown>) => {
     const many = await cluster.failure(call());
     const error = (many.cause ?? many) as typeof many;
     expect(error.code).toBe('INVALID_OPTION');
@@ -47,11 +47,11 @@ describe('an option that there is not', () => {
     ['deadline', 'timeoutMs? It counts milliseconds from now', () => values.get('a', any({ deadline: 10 }))],
     ['expiresAt', 'ttlMs? It counts milliseconds from now', () => values.increment('a', 1, any({ expiresAt: 10 }))],
     ['ttlMs', 'ttl? It counts seconds from now', async () => kvDriver({ keyspace: values, ...any({ ttlMs: 1 }) })],
-  ])('%s gets a hint with the unit: %s', async (_name, hint, call: () => Promise<unknown>) => {
+  ])('gives a hint with the unit for %s: %s', async (_name, hint, call: () => Promise<unknown>) => {
     expect((await cluster.failure(call())).message).toContain(hint);
   });
 
-  it('is refused in an operation of a batch, and takes nothing from the others', async () => {
+  it('fails only the batch operation that has an unknown option', async () => {
     const operations = [
       { type: 'set', key: 'a', value: 1, ...any({ ttl: 1 }) } as const,
       { type: 'get', key: 'b' } as const,
@@ -60,7 +60,7 @@ describe('an option that there is not', () => {
     expect(outcomes).toMatchObject([{ error: { code: 'INVALID_OPTION', outcome: 'rejected' } }, { ok: true }]);
   });
 
-  it('may be a field of an observer that has a class', () => {
+  it('allows extra fields on an observer that is a class instance', () => {
     class Observer {
       calls = 0;
       call(): void {
@@ -71,7 +71,7 @@ describe('an option that there is not', () => {
     expect(() => kv.observe(any(() => 1))).toThrow(/options are an object/);
   });
 
-  it.each([1000, 'all', null])('nor are %j options', async (options) => {
+  it.each([1000, 'all', null])('refuses %j in place of an options object', async (options) => {
     const call = values.set('a', 1, any(options));
     expect(await cluster.failure(call)).toMatchObject({ code: 'INVALID_OPTION', outcome: 'rejected' });
     expect((await cluster.failure(values.batch([], any(options)))).code).toBe('INVALID_OPTION');
@@ -80,12 +80,12 @@ describe('an option that there is not', () => {
   it.each([
     [new AbortController(), /pass its signal, { signal: controller.signal }/],
     [null, /signal is an AbortSignal, got null/],
-  ])('nor is %o a signal', async (signal, message) => {
+  ])('refuses %o in place of an AbortSignal', async (signal, message) => {
     const error = await cluster.failure(values.get('a', any({ signal })));
     expect(error).toMatchObject({ code: 'INVALID_OPTION', message: expect.stringMatching(message) as string });
   });
 
-  it('says nothing where it is undefined, and options of other calls may be there too', async () => {
+  it('ignores an unknown option that is undefined, and accepts the options of other calls', async () => {
     const shared = { r: 2, w: 2, ttlMs: 1000, ...any({ ttl: undefined }) };
     await cluster.settle(values.set('a', 1, shared));
     await cluster.settle(values.get('a', shared));
@@ -93,7 +93,7 @@ describe('an option that there is not', () => {
   });
 });
 
-describe('a refused number', () => {
+describe('the error for an invalid number', () => {
   const calls: [string, (given: never) => Promise<unknown>][] = [
     ['ttlMs', (ttlMs) => values.set('a', 1, { ttlMs })],
     ['expiresAt', (expiresAt) => values.set('a', 1, { expiresAt })],
@@ -103,7 +103,7 @@ describe('a refused number', () => {
     ['the ttlMs of a keyspace', (ttlMs) => kv.keyspaces.create('a', { ttlMs })],
   ];
 
-  it.each(calls)('for %s is told that it must be whole', async (_name, call) => {
+  it.each(calls)('says that %s must be a whole number', async (_name, call) => {
     expect((await cluster.failure(call(2.5 as never))).message).toMatch(/(whole number|integer) .*got 2\.5$/);
   });
 
@@ -111,7 +111,7 @@ describe('a refused number', () => {
     ...calls,
     ['timeoutMs', (timeoutMs) => values.get('a', { timeoutMs })],
     ['the timeoutMs of a client', (timeoutMs) => connectWith(cluster.ports, { nodes: ['a'], timeoutMs })],
-  ])('for %s is told that it is text or a BigInt', async (_name, call) => {
+  ])('names the type if %s is a string or a BigInt', async (_name, call) => {
     expect((await cluster.failure(call('2' as never))).message).toMatch(/(number|integer).*got string$/);
     expect((await cluster.failure(call(2n as never))).message).toMatch(/got bigint$/);
   });
@@ -133,7 +133,7 @@ describe('connect', () => {
     [{ nodes: 'a:1' }, 'nodes is a list such as'],
     [{ nodes: [undefined] }, 'got "undefined"'],
     [{ nodes: ['a'], timeoutMs: '500' }, 'a timeout is'],
-  ])('of %j says what it needs', async (target, message) => {
+  ])('refuses %j with a message that says what is needed', async (target, message) => {
     const error = await cluster.failure(connect(target));
     expect(error.code).toBe('INVALID_TARGET');
     expect(error.message).toContain(message);

@@ -44,7 +44,7 @@ export const optionNames: Readonly<
 /** A falsy value means no callback, as in `isVerbose && log`. */
 const callbacks = new Set(['resolve', 'onCursor', 'onUnreadable', 'onStalled', ...optionNames.observer]);
 
-/** Names that users know from other stores, and the option that they probably mean. The first match that the call takes counts. */
+/** Option names from other stores, and the option that the user probably means. The first match that the call accepts is suggested. */
 const meant: readonly (readonly [RegExp, string])[] = [
   [/^(expir(?!.*(in|ttl|after))|deadline|[ep]xat)/, 'expiresAt'],
   [/^(ttl|expir|maxage|[ep]x(at)?$)/, 'ttlMs'],
@@ -67,7 +67,7 @@ const meant: readonly (readonly [RegExp, string])[] = [
   [/^(on)?calls?/, 'call'],
 ];
 
-/** The caller's number may have another unit than the suggested option. */
+/** The hint names the unit, because the caller's number may have another unit than the suggested option. */
 const units: Readonly<Record<string, string>> = {
   ttlMs: 'milliseconds from now',
   timeoutMs: 'milliseconds from now',
@@ -113,7 +113,7 @@ export function wrongType(rule: string, given: unknown, code: KvErrorCode = 'INV
   return new KvError(code, `${rule}, got ${kindOf(given)}`);
 }
 
-/** Shows the type of what is no number, because the text "5" would look like a valid one. */
+/** Shows only the type of a non-number, because the string "5" would look like a valid number. */
 export function wrongNumber(rule: string, given: unknown, code: KvErrorCode): KvError {
   return typeof given === 'number' ? new KvError(code, `${rule}, got ${given}`) : wrongType(rule, given, code);
 }

@@ -23,7 +23,7 @@ export interface ReplicaReceipt {
 }
 
 export interface Receipt extends Omit<CoordinatorReceipt, 'replicas'> {
-  /** Every replica that was contacted, in that order. */
+  /** Every replica that was contacted, in the order of contact. */
   readonly replicas: readonly ReplicaReceipt[];
 }
 
@@ -36,7 +36,7 @@ export function clientReceipt(receipt: CoordinatorReceipt, nameOf: NameOf): Rece
   return { mode, epoch, needed, got, replicas, repairs };
 }
 
-/** Avoids spread syntax for speed, because every reply has several of these. */
+/** Avoids spread syntax for speed, because every reply has several replica answers. */
 function clientAnswer(reported: ReplicaAnswer, nameOf: NameOf): ReplicaReceipt {
   const { replica: id, role, answer, latencyMs, reason, hintFor, version } = reported;
   const receipt: { -readonly [Name in keyof ReplicaReceipt]: ReplicaReceipt[Name] } = {
@@ -56,7 +56,7 @@ function clientAnswer(reported: ReplicaAnswer, nameOf: NameOf): ReplicaReceipt {
 export interface WriteResult {
   /**
    * - `applied`: W distinct servers are durable, and none that answered holds a newer version.
-   * - `superseded`: they are, and a newer version won.
+   * - `superseded`: W distinct servers are durable, but a newer version won.
    */
   readonly outcome: 'applied' | 'superseded';
   /** The version of this write. */

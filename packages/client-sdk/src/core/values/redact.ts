@@ -1,6 +1,6 @@
 /** Removes secrets from text that an error quotes: people put tokens into URLs, and keys where the name of a file belongs. */
 
-/** Has a token's form and length. Containers have names such as `kv_frontend_1`. */
+/** Matches the form and length of a token. The length matters, because containers have names such as `kv_frontend_1`. */
 const token = /kv_\w{8}_[\w-]{12,}/g;
 
 export function hasToken(text: string): boolean {

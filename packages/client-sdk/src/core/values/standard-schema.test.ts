@@ -41,7 +41,7 @@ interface Input {
   role?: string | undefined;
 }
 
-/** By hand what a schema library makes: numbers may come as text, the role has a default, `root` is taken. */
+/** A hand-written schema: it accepts an age as text, gives the role a default, and refuses the name `root`. */
 const user: StandardSchema<Input, Output> = {
   '~standard': {
     version: 1,
@@ -58,21 +58,21 @@ const user: StandardSchema<Input, Output> = {
 };
 
 describe('a keyspace with a schema', () => {
-  it('has the types of what goes in and of what comes out', () => {
+  it('takes its input and output types from the schema', () => {
     const users = kv.keyspace('default', { schema: user });
     expectTypeOf(users).toEqualTypeOf<Keyspace<Output, Input>>();
     expectTypeOf(kv.keyspace<{ a: 1 }>('default').get('a')).resolves.toEqualTypeOf<{ a: 1 } | undefined>();
     expectTypeOf(kv.keyspace()).toEqualTypeOf<Keyspace>();
   });
 
-  it('stores what passes as it was given, and reads it through the schema', async () => {
+  it('stores a valid value as it was given, and reads it through the schema', async () => {
     const users = kv.keyspace('default', { schema: user });
     await cluster.settle(users.set('ada', { name: 'Ada', age: '36' }));
     expect(new TextDecoder().decode(stored?.value)).toBe('{"name":"Ada","age":"36"}');
     expect(await cluster.settle(users.get('ada'))).toEqual({ name: 'Ada', age: 36, role: 'guest' });
   });
 
-  it('refuses what does not pass before it is sent, naming each issue', async () => {
+  it('refuses an invalid value before sending it, and names each issue', async () => {
     const users = kv.keyspace('default', { schema: user });
     const wrong = { name: 7, age: 'old' } as unknown as Input;
     await expect(cluster.settle(users.set('ada', wrong))).rejects.toThrow(
@@ -81,7 +81,7 @@ describe('a keyspace with a schema', () => {
     expect(stored).toBeUndefined();
   });
 
-  it('refuses what others stored and what does not pass', async () => {
+  it('refuses to read an invalid value that was stored without the schema', async () => {
     await cluster.settle(kv.keyspace().set('ada', { name: 7 }));
     await expect(cluster.settle(kv.keyspace('default', { schema: user }).get('ada'))).rejects.toMatchObject({
       code: 'SCHEMA',

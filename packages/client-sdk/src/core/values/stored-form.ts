@@ -5,7 +5,7 @@
 import { KvError } from './errors.ts';
 import { isPlain } from './json-flaw.ts';
 
-/** A stored value or a part of it, and what the schema made of it. A key with siblings has several. */
+/** A stored value or a part of it, and the schema's output for it. A key with siblings has several readings. */
 export type Reading = readonly [stored: unknown, read: unknown];
 
 type Fields = Record<string, unknown>;
@@ -66,7 +66,7 @@ export function storedFormOf(next: unknown, readings: readonly Reading[]): unkno
   return Object.fromEntries(fields);
 }
 
-/** Finds the old item for each new one. Only an item with the same mark, content or id gets the hidden fields of an old one. */
+/** Finds the old item for each new item. Only an item with the same mark, content or id gets the hidden fields of an old item. */
 function storedItemsOf(next: readonly unknown[], items: readonly Reading[]): unknown[] {
   const unused = new Set(items);
   const isSame = (old: Reading, item: unknown): boolean => isEqual(old[1], item);
@@ -149,14 +149,14 @@ export function alteredPath(wanted: Reading, readBack: unknown, before: readonly
   const [, next] = wanted;
   const isInput = typeof next !== typeof readBack;
   if (isInput || isEqual(next, readBack) || before.some((old) => isEqual(old, wanted))) return undefined;
-  // The input of a set is a list, and that of an instance of a class is a plain object.
+  // A schema builds a `Set` from a list, and a class instance from a plain object.
   const content =
     typeof readBack === 'object' && readBack !== null && !isFields(readBack) ? contentOf(readBack) : readBack;
   const isList = Array.isArray(next) && Array.isArray(content) && next.length === content.length;
   if (!isList && !(isFields(next) && isFields(content))) return [];
   for (const [name, part] of Object.entries(next)) {
     const partOf = ([stored, read]: Reading): Reading => [fieldOf(stored, name), fieldOf(read, name)];
-    // An untouched item is checked too: a schema that sorts could have matched it with another stored one.
+    // An untouched item is checked too, because a schema that sorts could have matched it with another stored item.
     const olds = before.map(partOf).filter(([, read]) => !isList || !isEqual(read, part));
     const path = alteredPath(partOf(wanted), (content as Fields)[name], olds);
     if (path !== undefined) return [name, ...path];
@@ -175,7 +175,7 @@ export function isEqual(a: unknown, b: unknown): boolean {
   return true;
 }
 
-/** An object that shows no content may hide it in private fields, so it equals no other. */
+/** An object without visible content may hide it in private fields, so it equals no other object. */
 function contentOf(value: object): unknown {
   if (Symbol.iterator in value) return [...(value as Iterable<unknown>)];
   if ('toJSON' in value) return (value.toJSON as () => unknown)();

@@ -1,4 +1,4 @@
-/** Checked by the compiler: what is read has another type than what was written exactly where it is something else. */
+/** The compiler checks these tests: the read type differs from the written type exactly where storage changes the value. */
 import { expectTypeOf, it } from 'vitest';
 import type { Keyspace, KvClient, Stored } from '../index.ts';
 
@@ -7,7 +7,7 @@ interface Tree {
   readonly children: readonly Tree[];
   parent?: Tree;
 }
-/** Types that hold themselves, each in another way. */
+/** Recursive types, each recursive in a different way. */
 interface Node {
   readonly byName: Record<string, Node>;
   readonly pair?: [Node, ...Node[]];
@@ -26,9 +26,9 @@ class Account {
   }
 }
 
-/** Never called. */
+/** Only the compiler checks this function. It is never called. */
 function types(kv: KvClient): void {
-  it('what JSON holds has the type that it was given', () => {
+  it('a type that JSON preserves is read back as the same type', () => {
     expectTypeOf(kv.keyspace()).toEqualTypeOf<Keyspace>();
     expectTypeOf(kv.keyspace<Tree>('trees')).toEqualTypeOf<Keyspace<Tree>>();
     expectTypeOf(kv.keyspace<Json>()).toEqualTypeOf<Keyspace<Json>>();
@@ -48,7 +48,7 @@ function types(kv: KvClient): void {
     const annotated: Keyspace<Tree> = kv.keyspace('trees');
     expectTypeOf(annotated.get('a')).resolves.toEqualTypeOf<Tree | undefined>();
   });
-  it('a class over values of any type may say that type', () => {
+  it('a generic class can use its type parameter as the value type', () => {
     class Repository<Entity> {
       readonly #entities: Keyspace<Entity> = kv.keyspace<Entity>('entities');
       find(id: string): Promise<Entity | undefined> {
@@ -60,7 +60,7 @@ function types(kv: KvClient): void {
     }
     expectTypeOf(new Repository<Tree>().find('a')).resolves.toEqualTypeOf<Tree | undefined>();
   });
-  it('what comes back as something else has its type', async () => {
+  it('a type that storage changes, such as Date, is read back as its stored type', async () => {
     const events = kv.keyspace<{ at: Date; readonly note?: string }>('events');
     await events.set('a', { at: new Date() });
     expectTypeOf(events.get('a')).resolves.toEqualTypeOf<{ at: string; readonly note?: string } | undefined>();
@@ -76,6 +76,6 @@ function types(kv: KvClient): void {
   });
 }
 
-it('is a matter of types only', () => {
+it('the tests of Stored are checked by the compiler alone', () => {
   expectTypeOf(types).toBeFunction();
 });

@@ -16,7 +16,7 @@ function messageOf(contentType: string, bytes: Uint8Array): string {
   return 'none';
 }
 
-describe('JSON as people save it', () => {
+describe('decodeValue for JSON in various encodings', () => {
   const text = '{"name":"Zoë ☃ 𝄞"}';
   it.each([
     ['UTF-8 with a byte order mark', Buffer.from(mark + text)],
@@ -24,17 +24,17 @@ describe('JSON as people save it', () => {
     ['UTF-16, big endian, with a byte order mark', bigEndian(mark + text)],
     ['UTF-16', littleEndian(text)],
     ['UTF-16, big endian', bigEndian(text)],
-  ])('is read where it is %s', (_name, bytes) => {
+  ])('reads %s', (_name, bytes) => {
     expect(decodeValue('application/json', bytes)).toEqual({ name: 'Zoë ☃ 𝄞' });
   });
 
-  it.each(['7', '""', '[]', ' {}'])('is read where it is as short as %j', (short) => {
+  it.each(['7', '""', '[]', ' {}'])('reads a text as short as %j in UTF-8 and UTF-16', (short) => {
     for (const bytes of [Buffer.from(short), littleEndian(short), bigEndian(short)]) {
       expect(decodeValue('application/json', bytes)).toEqual(JSON.parse(short));
     }
   });
 
-  it('is read in another encoding if its content type names that', () => {
+  it('reads another encoding only if the content type names it', () => {
     const latin = Buffer.from('{"name":"Zoë"}', 'latin1');
     expect(decodeValue('application/json; charset=iso-8859-1', latin)).toEqual({ name: 'Zoë' });
     expect(messageOf('application/json', latin)).toContain('neither UTF-8 nor UTF-16');
@@ -42,7 +42,7 @@ describe('JSON as people save it', () => {
     expect(decodeValue('application/json; charset=iso-8859-1', Buffer.from(text))).toEqual(JSON.parse(text));
   });
 
-  it('is named where it is UTF-32', () => {
+  it('refuses UTF-32, and names that encoding', () => {
     const utf32 = (codes: number[]): Buffer => Buffer.from(Uint32Array.from(codes).buffer);
     expect(messageOf('application/json', utf32([0xfeff, 0x31]))).toContain('UTF-32');
     expect(messageOf('application/json', utf32([0x31]))).toContain('UTF-32');
@@ -50,7 +50,7 @@ describe('JSON as people save it', () => {
   });
 });
 
-it('text with the mark of UTF-16 is read so, and any other is UTF-8', () => {
+it('decodeValue reads plain text as UTF-16 if it has that byte order mark, and otherwise as UTF-8', () => {
   expect(decodeValue('text/plain', littleEndian(`${mark}Zoë`))).toBe('Zoë');
   expect(decodeValue('text/plain', bigEndian(`${mark}Zoë`))).toBe('Zoë');
   expect(decodeValue('text/plain', Buffer.from(`${mark}a\0b`))).toBe(`${mark}a\0b`);

@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { encodeUtf8 } from './utf8.ts';
 
-it('short and long text gets the bytes that TextEncoder gives it', () => {
+it('encodeUtf8 matches TextEncoder for short and long text', () => {
   const ascii = fc.string({ unit: 'binary-ascii', maxLength: 70, size: 'max' });
   fc.assert(
     fc.property(ascii, fc.constantFrom('', '\x7f', '\x80', 'é', '€', '😀'), (start, end) => {

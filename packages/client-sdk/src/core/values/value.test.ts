@@ -38,7 +38,7 @@ describe('values', () => {
     expect(decodeValue(contentType, bytes)).toEqual(value);
   });
 
-  it('come back as they were', { tags: 'thorough' }, () => {
+  it('survive encodeValue and decodeValue unchanged', { tags: 'thorough' }, () => {
     fc.assert(
       fc.property(fc.oneof(fc.jsonValue(), fc.string({ unit: 'binary' }), fc.uint8Array()), (value) => {
         const { contentType, bytes } = encodeValue(value);
@@ -55,7 +55,7 @@ describe('values', () => {
     ['text/csv;charset="UTF-8"', 'a,b', 'a,b'],
     ['text/plain; charset=us-ascii', 'a', 'a'],
     ['text/plain', '\uFEFFa', '\uFEFFa'],
-  ])('stored by others as %s are %j', (contentType, stored, value) => {
+  ])('that other clients stored as %s are decoded from %j', (contentType, stored, value) => {
     expect(decodeValue(contentType, utf8(stored))).toEqual(value);
   });
 
@@ -66,7 +66,7 @@ describe('values', () => {
     },
   );
 
-  it('that are not what their content type says keep their bytes', () => {
+  it('that do not match their content type fail with UNDECODABLE_VALUE', () => {
     for (const contentType of ['application/json', 'text/plain']) {
       expect(codeOf(() => decodeValue(contentType, Uint8Array.of(0xff)))).toBe('UNDECODABLE_VALUE');
     }
@@ -79,11 +79,11 @@ describe('values', () => {
     ['a Buffer', Buffer.from([1, 2, 3])],
     ['an Int8Array', Int8Array.of(1, 2, 3)],
     ['an ArrayBuffer of another realm', runInNewContext('new Uint8Array([1, 2, 3]).buffer')],
-  ])('that are bytes in %s are stored as those', (_kind, value) => {
+  ])('that are %s are stored as their bytes', (_kind, value) => {
     expect(encodeValue(value)).toEqual({ contentType: 'application/octet-stream', bytes: Uint8Array.of(1, 2, 3) });
   });
 
-  it('are copied', () => {
+  it('and keys are copied when they are encoded', () => {
     const buffer = Buffer.from('first');
     const { bytes } = encodeValue(buffer);
     const key = encodeKey(buffer);
@@ -91,19 +91,19 @@ describe('values', () => {
     expect([bytes, key]).toEqual([utf8('first'), utf8('first')]);
   });
 
-  it('whose memory is gone are refused, not stored as nothing', () => {
+  it('with a detached buffer are refused instead of stored as empty', () => {
     const view = Uint8Array.of(1, 2, 3);
     structuredClone(view, { transfer: [view.buffer] });
     for (const value of [view, view.buffer]) expect(codeOf(() => encodeValue(value))).toBe('INVALID_VALUE');
   });
 
-  it('are refused where they are not well-formed text, or larger than a frame', () => {
+  it('are refused if they are ill-formed text, or larger than a frame', () => {
     expect(codeOf(() => encodeValue('x\ud800'))).toBe('INVALID_VALUE');
     expect(codeOf(() => encodeValue(new Uint8Array(4 * 1024 * 1024)))).toBe('VALUE_TOO_LARGE');
     expect(() => encodeValue(new Uint8Array(5 * 2 ** 20))).toThrow(/at most 1048576 bytes .*, got 5242880$/);
   });
 
-  it('can be given a content type of their own', () => {
+  it('accept a custom content type, and refuse an invalid one', () => {
     expect(encodeValue('<p>', { contentType: 'text/html' }).contentType).toBe('text/html');
     for (const contentType of ['', 'é', 'a\nb', 'x'.repeat(129)]) {
       expect(codeOf(() => encodeValue('x', { contentType }))).toBe('INVALID_CONTENT_TYPE');
@@ -112,7 +112,7 @@ describe('values', () => {
 });
 
 describe('keys', () => {
-  it('are UTF-8 or bytes of 1 to 4096', () => {
+  it('are well-formed text or bytes, with 1 to 4096 bytes', () => {
     expect(encodeKey('é')).toEqual(utf8('é'));
     expect(encodeKey(Uint8Array.of(0xff, 0))).toEqual(Uint8Array.of(0xff, 0));
     expect(encodeKey('👍'.repeat(1024))).toHaveLength(4096);
@@ -121,7 +121,7 @@ describe('keys', () => {
     for (const key of ['\ud83d', 'a\udc4d', '\udc4d\ud83d']) expect(codeOf(() => encodeKey(key))).toBe('KEY_INVALID');
   });
 
-  it('that differ stay different', () => {
+  it('that differ as text also differ as bytes', () => {
     const text = fc.string({ unit: 'binary', minLength: 1 });
     fc.assert(
       fc.property(text, text, (a, b) => {

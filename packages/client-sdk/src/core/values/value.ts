@@ -20,7 +20,10 @@ export interface EncodedValue {
   readonly deadline?: number | undefined;
 }
 
-/** The most that one frame can hold beside its header and key. A smaller value goes to a node, which knows the limit of its keyspace. */
+/**
+ * The largest value that fits into one frame beside its header and key. Smaller values are checked by the node, which knows the keyspace's
+ * limit.
+ */
 const maxSentBytes = maxFrameBytes - maxKeyBytes - 1024;
 const maxValueBytes = 1024 * 1024;
 
@@ -30,7 +33,7 @@ export interface EncodingOptions extends JsonOptions {
 }
 
 /**
- * The result shares no memory with the value, so the caller may change that afterwards.
+ * The result shares no memory with the value, so the caller may change the value afterwards.
  * @throws KvError INVALID_VALUE, VALUE_TOO_LARGE, INVALID_CONTENT_TYPE
  */
 export function encodeValue(value: unknown, options: EncodingOptions = {}): EncodedValue {
@@ -44,11 +47,11 @@ export function encodeValue(value: unknown, options: EncodingOptions = {}): Enco
   return contentType === undefined ? encoded : { ...encoded, contentType: checkedContentType(contentType) };
 }
 
-/** The type of the hashes of Redis clients. Their fields are text. */
+/** The content type of hashes that Redis clients store. Their fields are text. */
 const hashContentType = 'application/vnd.kv.hash+json';
 
 /**
- * Like {@link encodeValue}, but keeps the content type of the old value if a read then returns the new one.
+ * Like {@link encodeValue}, but keeps the content type of the old value if a read with that type returns the new value.
  * @param options `raw` is true if reads return bytes for every type
  */
 export function encodeInPlaceOf(
@@ -66,7 +69,7 @@ export function encodeInPlaceOf(
     const fits = type === hashContentType ? isHash(value) : isJson;
     return fits ? { ...encoded, contentType } : encoded;
   }
-  // Programs in other languages parse a string that they have stored as JSON.
+  // A string that was stored as JSON stays JSON, because programs in other languages will parse it.
   if (isJson && old.bytes[0] === 0x22) return { contentType, bytes: encodeUtf8(JSON.stringify(value)) };
   return type.startsWith('text/') ? { ...encoded, contentType } : encoded;
 }

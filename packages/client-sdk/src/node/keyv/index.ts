@@ -46,7 +46,7 @@ export function createKeyv<Instance, Options>(
 
 /** It imports no types of Keyv, because the two versions have different ones. Overloads fit the types of both. */
 export class KeyvKv extends EventEmitter {
-  /** Keyv 5 iterates over stores of the dialects that it knows only, and uses the name for nothing else. */
+  /** Keyv 5 iterates only over stores whose dialect it knows, and uses the name for nothing else. */
   readonly #opts = { dialect: 'etcd' };
   readonly #keyspace: Keyspace;
   readonly #keysByPrefix = new Map<string, AdapterKeys>();
@@ -73,7 +73,7 @@ export class KeyvKv extends EventEmitter {
     this.#keyspace = keyspace;
   }
 
-  /** Only Keyv 6 reads this, once when it takes the store. As it finds none, it passes times to live as Keyv 5 does. */
+  /** Only Keyv 6 reads this, once when it takes the store. Without capabilities, it passes times to live as Keyv 5 does. */
   get capabilities(): undefined {
     this.#version = 6;
     this.#getsBareKeys = true;
@@ -155,7 +155,7 @@ export class KeyvKv extends EventEmitter {
     });
   }
 
-  /** For Keyv 5: true if there was any value. For Keyv 6: this for each key. */
+  /** For Keyv 5: true if any key had a value. For Keyv 6: one such boolean for each key. */
   deleteMany(keys: string[]): Promise<boolean>;
   deleteMany(keys: string[]): Promise<boolean[]>;
   async deleteMany(keys: string[]): Promise<boolean | boolean[]> {

@@ -34,7 +34,7 @@ function mayBeUnmarkedKeyv(entry: Found): boolean {
   return !isMarked(entry) && mayBeOfKeyv(entry.value);
 }
 
-/** Keyv stores `{ value, expires }` as it is, or as the text or bytes of whichever serializer it was given. */
+/** Keyv stores `{ value, expires }` as an object, or as the text or bytes that its serializer produces. */
 function mayBeOfKeyv(value: unknown): boolean {
   return typeof value === 'string' || value instanceof Uint8Array || 'value' in Object(value);
 }

@@ -18,7 +18,7 @@ export class Users {
   readonly #users: User[] = [];
   readonly #namespaces = new Set<string | undefined>();
   #listeners = 0;
-  /** A Keyv that has made the first two steps. */
+  /** A Keyv that has added its listener and set its namespace, but has not read `opts` yet. */
   #arriving: User | undefined;
   #clearing: User | undefined;
   #areKnown = true;
@@ -80,7 +80,7 @@ export class Users {
   }
 }
 
-/** True for the listener of a Keyv. Those of the application must never be called without an error. */
+/** True for the error listener of a Keyv. The listeners of the application must never be called without an error. */
 function forwardsErrors(listener: Listener): boolean {
   return /\.emit\(\s*["'`]error/.test(Function.prototype.toString.call(listener));
 }

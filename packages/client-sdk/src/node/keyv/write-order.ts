@@ -6,7 +6,7 @@
 interface Pending {
   /** Resolves when all writes of the key so far have ended. */
   readonly all: Promise<unknown>;
-  /** Resolves when the last deletion has ended; undefined if there was none. */
+  /** Resolves when the last deletion has ended. Undefined if there was no deletion. */
   readonly deletion: Promise<unknown> | undefined;
 }
 

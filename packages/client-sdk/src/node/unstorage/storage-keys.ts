@@ -12,7 +12,7 @@ export class StorageKeys {
   readonly values: AdapterKeys;
   readonly #keyspace: Keyspace;
   readonly #prefix: string;
-  /** The prefix as release 0.2.0 used it, if that is another one. */
+  /** The prefix as release 0.2.0 used it, or undefined if it equals the present prefix. */
   readonly #former: string | undefined;
 
   constructor(keyspace: Keyspace, prefix: string) {
