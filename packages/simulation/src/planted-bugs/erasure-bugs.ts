@@ -71,7 +71,7 @@ export const erasureClaimsEarly: PlantedBug = {
     storedErasure: (parts) => {
       const stored = defaults.storedErasure(parts);
       stored.noteRewrite = ({ pass: { id, upToMs, certainMs } }) =>
-        stored.noteCompleted({ id, upToMs, certainMs, bytesWritten: 0, removed: [] }, stored.clockOffsetMs);
+        stored.noteCompleted({ id, upToMs, certainMs, bytesWritten: 0 }, stored.clockOffsetMs);
       return stored;
     },
   }),

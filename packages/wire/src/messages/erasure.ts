@@ -3,7 +3,7 @@ import { text } from '../layout/byte-strings.ts';
 import { list, type MessageLayouts, optional, struct } from '../layout/composites.ts';
 import { uuid } from '../layout/fields.ts';
 import type { Layout } from '../layout/layout.ts';
-import { boolean, choice, u48, u64, u8 } from '../layout/scalars.ts';
+import { boolean, choice, u16, u48, u64, u8 } from '../layout/scalars.ts';
 
 /** The steps of a pass, in their order. All members finish one step before any member begins the next. */
 export const erasureSteps = ['announce', 'survey', 'hints', 'compare', 'expire', 'compare-again', 'rewrite'] as const;
@@ -34,8 +34,11 @@ export interface ErasurePass {
 /** A pass that all members have finished. */
 export interface CompletedErasure extends Pick<ErasurePass, 'id' | 'upToMs' | 'certainMs'> {
   readonly bytesWritten: number;
-  /** The members that healing had removed. Their servers took no part in the pass, and may join again. */
-  readonly removed: readonly string[];
+  /**
+   * The length and the last entry of the topology's list of members that healing had removed. Their servers took no part in the pass. If
+   * one of them joins again, it leaves the list, and that place gets another entry. Absent if the list was empty.
+   */
+  readonly removed?: { readonly count: number; readonly last: string } | undefined;
 }
 
 /** The reason why a member has not finished its step. */
@@ -116,7 +119,7 @@ export const completedErasure: Layout<CompletedErasure> = struct<CompletedErasur
   upToMs: u48,
   certainMs: u48,
   bytesWritten: u64,
-  removed: list(uuid, 256),
+  removed: optional(struct({ count: u16, last: uuid })),
 });
 
 const hold = struct<ErasureHold>({ member: uuid, isLasting: boolean, reason: text(64), message: text(1024) });

@@ -6,7 +6,7 @@ it('an erasure record has frozen bytes', () => {
   const times = { upToMs: 8, certainMs: 9, stampMs: 10, epoch: 11 };
   const record: ErasureRecord = {
     firstDueMs: 1,
-    completed: { id: 2, upToMs: 3, certainMs: 4, bytesWritten: 5, removed: [member] },
+    completed: { id: 2, upToMs: 3, certainMs: 4, bytesWritten: 5, removed: { count: 1, last: member } },
     rewrite: {
       pass: { id: 6, leader: member, requestId: 7, step: 'rewrite', isPartial: false, ...times },
       cut: { sequence: 12, segment: 13 },
@@ -15,7 +15,7 @@ it('an erasure record has frozen bytes', () => {
   const id = '11'.repeat(16);
   const hex = [
     '01 01 000000000001',
-    `01 000000000002 000000000003 000000000004 0000000000000005 00000001 ${id}`,
+    `01 000000000002 000000000003 000000000004 0000000000000005 01 0001 ${id}`,
     `01 000000000006 ${id} 000000000007 07 00 000000000008 000000000009 00000000000a 000000000000000b`,
     '000000000000000c 000000000000000d',
   ]

@@ -1,7 +1,7 @@
 /** The messages of an erasure pass, as fast-check arbitraries. */
 import fc, { type Arbitrary } from 'fast-check';
 import { type ErasureMessage, erasureSteps } from '../messages/erasure.ts';
-import { record, safe, text, u48, u8, uuid } from './field-arbitraries.test.ts';
+import { record, safe, text, u16, u48, u8, uuid } from './field-arbitraries.test.ts';
 
 const few = { maxLength: 3 };
 const moment = { id: u48, upToMs: u48, certainMs: u48 };
@@ -15,7 +15,7 @@ const pass = record({
   stampMs: u48,
   epoch: safe,
 });
-const completed = record({ ...moment, bytesWritten: safe, removed: fc.array(uuid, few) });
+const completed = record({ ...moment, bytesWritten: safe }, { removed: record({ count: u16, last: uuid }) });
 const hold = record({ member: uuid, isLasting: fc.boolean(), reason: text(64), message: text(1024) });
 const progress = record({ percent: u8, bytesWritten: safe, holds: fc.array(hold, few) });
 const clocks = { wallMs: u48, certainMs: u48, stampMs: u48, epoch: safe, movedEpoch: safe };

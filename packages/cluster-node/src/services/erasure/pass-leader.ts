@@ -119,7 +119,9 @@ export class PassLeader {
     const isOld = clock.monotonicMs() - this.stepBegunAt > options.eraseWithinMs / 2;
     if (!isDone) return isOld && busy.length === 0 ? 'stuck' : 'waiting';
     const { id, upToMs, certainMs } = pass;
-    const removed = topology().state.healing?.removed.map((member) => member.id) ?? [];
+    const away = topology().state.healing?.removed ?? [];
+    const last = away.at(-1)?.id;
+    const removed = last === undefined ? undefined : { count: away.length, last };
     return { id, upToMs, certainMs, bytesWritten: this.#progress.bytesWritten, removed };
   }
 

@@ -122,7 +122,8 @@ export class StoredErasure {
   /** True if a server that missed the last pass has joined again. It has brought its old files back into the cluster. */
   #hasRemovedReturned(): boolean {
     const stillAway = this.#parts.topology().state.healing?.removed ?? [];
-    return this.completed?.removed.some((member) => !stillAway.some(({ id }) => id === member)) === true;
+    const removed = this.completed?.removed;
+    return removed !== undefined && stillAway[removed.count - 1]?.id !== removed.last;
   }
 
   #store(change: ErasureRecord): void {
