@@ -52,9 +52,8 @@ export interface TrimPlan extends Range {
 
 /** The first release whose merges keep a dropped entry out. */
 const releaseWithFloors = 11;
-const passIntervalMs = 1000;
-/** A seal costs a message to every member. So the pause after one is longer, and more keys share the next. */
-const pauseAfterSealMs = 10_000;
+/** A seal costs a message to every member. So the pause doubles while passes have work, and more keys share the next seal. */
+const [minPauseMs, maxPauseMs] = [100, 10_000];
 
 export class ContextTrimmer implements Service {
   readonly #dependencies: ContextTrimmerDependencies;
@@ -62,6 +61,7 @@ export class ContextTrimmer implements Service {
   readonly #awaited = new Map<string, Promise<void>>();
   /** In monotonic milliseconds. Infinity during a pass. */
   #nextPassAt = 0;
+  #pauseMs = minPauseMs;
 
   constructor(dependencies: ContextTrimmerDependencies) {
     this.#dependencies = dependencies;
@@ -73,8 +73,9 @@ export class ContextTrimmer implements Service {
     const noted = longContexts.all;
     if (noted.length === 0 || !this.#mayTrim) return;
     this.#nextPassAt = Infinity;
-    void this.#pass(noted).then((pauseMs) => {
-      this.#nextPassAt = clock.monotonicMs() + Math.min(pauseMs, options.purgeIntervalMs);
+    void this.#pass(noted).then((hasAsked) => {
+      this.#pauseMs = hasAsked ? Math.min(2 * this.#pauseMs, maxPauseMs) : Math.max(this.#pauseMs / 2, minPauseMs);
+      this.#nextPassAt = clock.monotonicMs() + Math.min(this.#pauseMs, options.purgeIntervalMs);
     });
   }
 
@@ -100,8 +101,8 @@ export class ContextTrimmer implements Service {
     return ready() && !backupBarrier.areHeld && topology().state.members.every(takesPart);
   }
 
-  /** Resolves to the pause before the next pass, in milliseconds. */
-  async #pass(noted: readonly LongContext[]): Promise<number> {
+  /** Resolves to true if other members were asked. */
+  async #pass(noted: readonly LongContext[]): Promise<boolean> {
     const { longContexts, ownership, topology } = this.#dependencies;
     const byRange = new Map<number, { readonly plan: TrimPlan | undefined; readonly keys: LongContext[] }>();
     for (const each of noted) {
@@ -114,11 +115,11 @@ export class ContextTrimmer implements Service {
       byRange.set(numberOfRange(range), group);
       if (each.dueMs <= (group.plan?.floor ?? -1)) group.keys.push(each);
     }
-    let pauseMs = passIntervalMs;
+    let hasAsked = false;
     for (const { plan, keys } of byRange.values()) {
-      if (plan !== undefined && (await this.#trimRange(plan, keys))) pauseMs = pauseAfterSealMs;
+      if (plan !== undefined && (await this.#trimRange(plan, keys))) hasAsked = true;
     }
-    return pauseMs;
+    return hasAsked;
   }
 
   /** Resolves to true if other members were asked. A trimmed key stays noted until a later pass finds its context short. */
