@@ -105,7 +105,7 @@ describe('a keyspace with siblings over HTTP', () => {
     for (let number = 0; number < 32; number += 1) await put(0, 'many', `blind ${number}`);
     const refused = await put(0, 'many', 'one too many');
     expect(problemOf(refused)).toMatchObject({ status: 409, code: 'TOO_MANY_SIBLINGS', outcome: 'rejected' });
-    expect(refused.body.toString()).toContain('read them, reconcile them');
+    expect(refused.body.toString()).toContain('read them, and write one value with the context of that read');
     const read = await to(1, `${keys}/many`);
     expect(siblingsOf(read).siblings).toHaveLength(32);
     expect(await countOf(0, 'kv_siblings_refused_total')).toBe(refusals + 1);
