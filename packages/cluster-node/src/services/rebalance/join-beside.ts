@@ -1,9 +1,10 @@
 /** Places a member that joins on the machine of other members: in their rack, and with a part of their weight. */
 import type { Elastic, TopologyMember, TopologyState } from '@kv/wire';
 import { RequestError } from '../../base/errors.ts';
+import { machineOf, rackOf } from '../../cluster/topology/failure-domains.ts';
 import { memberOf } from '../../cluster/topology/first-topology.ts';
 import { dividesWeights, hasSharedRack, sharersOf, withDivision } from '../../cluster/topology/machine-weights.ts';
-import { neighboursOf } from '../../cluster/topology/machines.ts';
+import { neighboursOf, shortageOf } from '../../cluster/topology/machines.ts';
 
 type ElasticState = TopologyState & { readonly elastic: Elastic };
 
@@ -33,6 +34,19 @@ export function withNewMember(
   // The next ring scales the weights of the machine down, and keeps their ratio.
   const weight = sharers.reduce((sum, each) => sum + each.weight, 0) / sharers.length;
   return { ...next, elastic, members: [...others, { ...member, weight }] };
+}
+
+/**
+ * True if a replacement gets the share of the member that is gone. On a machine that has a share of its own, it gets a part of that share
+ * instead, unless the cluster would then have too few racks. The heirs of a whole machine are in the rack of that machine.
+ */
+export function inheritsShare(state: ElasticState, gone: string, neighbours: readonly TopologyMember[]): boolean {
+  const { members, elastic } = state;
+  const index = members.findIndex(({ name }) => name === gone);
+  const [member, neighbour] = [members[index], neighbours[0]];
+  if (member === undefined || neighbour === undefined || !dividesWeights(state)) return true;
+  if (machineOf(member) === machineOf(neighbour) || rackOf(member) === rackOf(neighbour)) return true;
+  return shortageOf({ ...state, elastic: { ...elastic, leaving: [...elastic.leaving, index] } }, rackOf) !== undefined;
 }
 
 /** True if a server at this address needs members that divide weights. A cluster of `kv init --per-machine` does not. */

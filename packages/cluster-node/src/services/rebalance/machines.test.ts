@@ -152,6 +152,19 @@ describe('a join beside the only member of a machine', () => {
     expect(weightsOn(settle(change(first, { ...join('a4'), formerly: idOf('a2') })), 'a')).toEqual([0.5, 0.5]);
   });
 
+  it('keeps the weight of a machine on which a member replaces that of another machine', () => {
+    const stateOf = (id: string) => (id === idOf('d1') ? 'down' : id === idOf('a2') ? 'unheard' : 'alive');
+    const state = settle(changeMembers(plain, { ...join('a2'), instead: 'd1' }, stateOf));
+    expect(state.members.map(({ name, weight }) => `${name} ${weight}`)).toEqual(['a1 0.5', 'b1 1', 'c1 1', 'a2 0.5']);
+    expect(state.owners).toContain(3);
+  });
+
+  it('divides the weight after release 0.10.0 has dropped the setting', () => {
+    const two = settle(joinAll(plain, 'a2'));
+    const dropped = { ...two, elastic: { ...two.elastic!, spread: [] } };
+    expect(weightsOn(settle(joinAll(dropped, 'b2')), 'b')).toEqual([0.5, 0.5]);
+  });
+
   it('adds a weight that the operator names', () => {
     const state = settle(joinAll(change(plain, join('a2', { weight: 1 })), 'a3'));
     expect(weightsOn(state, 'a')).toEqual([0.5, 1, 0.5]);

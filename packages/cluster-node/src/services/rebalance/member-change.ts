@@ -21,7 +21,7 @@ import { mostPartitions } from '../split/split.ts';
 import { checkFewerWanted, withLeaveMarked } from './automatic-leaves.ts';
 import { withoutCentres } from './centre-removal.ts';
 import { type CentreNaming, hasCentre, readyFor, usualCentre, withCentreNamed } from './centre-changes.ts';
-import { withNewMember } from './join-beside.ts';
+import { inheritsShare, withNewMember } from './join-beside.ts';
 import { addressTaken, checkCanJoin } from './join-checks.ts';
 import {
   adviceOnLostCentre,
@@ -223,9 +223,10 @@ function* joined(
   // A server that returns or replaces another one takes no copies to a new place.
   const isNew = instead === undefined && options.formerly === undefined;
   const { elastic = emptyElastic, ...ready } = isNew ? readyFor(member, state) : state;
-  const weighs = instead !== undefined ? 'inherited' : namesWeight ? 'own' : 'divided';
+  const inherits = instead !== undefined && (namesWeight || inheritsShare({ ...ready, elastic }, instead, neighbours));
+  const weighs = inherits ? 'inherited' : namesWeight ? 'own' : 'divided';
   const next = withNewMember({ ...ready, elastic }, member, neighbours, weighs);
-  const heir = { heir: member.id, by: 'replacement' } as const;
+  const heir = { ...(inherits && { heir: member.id }), by: 'replacement' } as const;
   const after =
     instead === undefined
       ? { ...next, epoch: state.epoch + 1 }
