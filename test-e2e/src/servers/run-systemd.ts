@@ -67,8 +67,10 @@ export async function runSystemd(site: Site, suite: string): Promise<void> {
 
 async function toThreeNodesEach(servers: Servers): Promise<void> {
   const [first, second, third] = servers;
-  say('three servers with one node each get three nodes each, under load');
+  say('three servers with one node each get three nodes each, under load; two of the servers have a data disk');
   await first.type(`kv init ${addresses.join(' ')}`);
+  await first.type(mountDisk('/var/lib/kv'));
+  await second.type(`${mountDisk('/var/lib/private/kv')}\nln -s private/kv /var/lib/kv`);
   for (const [index, server] of servers.entries()) await server.type(enableService(index));
   await untilServing(servers);
   await first.type('kv put order kept; kv keyspace create orders --mode strong');
@@ -81,6 +83,11 @@ async function toThreeNodesEach(servers: Servers): Promise<void> {
     await first.type(linesOf(steps, /^kv .*/gm));
     assert.match(await server.type('systemctl show -P Environment kv'), /KV_NODES_ON_MACHINE=3/);
   }
+
+  say('the new nodes use the data disks');
+  for (const server of [first, second])
+    assert.equal(await server.type('ls /disk/nodes/*/.data/store/identity.json | wc -l').then(Number), 2);
+  await third.type('test ! -e /var/lib/kv/nodes');
 
   say('each server gets new certificates');
   for (const server of servers) {

@@ -30,7 +30,8 @@ export function describeServices(
     const there = membersOn(host, members);
     const unitsOf = (nodes: readonly MemberConfig[]): string =>
       nodes.flatMap((each) => unitOf(each, folder) ?? []).join(' ');
-    const files = there.filter((each) => folder.isInstance(each)).map(({ name }) => `${name}.invitation`);
+    const instances = there.filter((each) => folder.isInstance(each)).map(({ name }) => name);
+    const files = instances.map((name) => `${name}.invitation`);
     const single = there.find((each) => unitOf(each, folder) === 'kv');
     const byHand = invited.filter(({ member }) => there.includes(member) && unitOf(member, folder) === undefined);
     return [
@@ -41,6 +42,7 @@ export function describeServices(
       ...(files.length === 0
         ? []
         : [`sudo install -D --mode=600 --target-directory=/etc/kv ${files.join(' ')}`, copyUnit('kv@')]),
+      ...(hasSingle(running, folder) ? [`sudo sh ${installed('share-disk.sh')} ${instances.join(' ')}`] : []),
       ...divideMemory(unitsOf(running), running.length + there.length),
       ...(unitsOf(there) === '' ? [] : ['enable', 'restart'].map((verb) => `sudo systemctl ${verb} ${unitsOf(there)}`)),
       '',
@@ -67,7 +69,9 @@ export function describeFilling(
   const byHand = running.filter((each) => unitOf(each, folder) === undefined).map(({ name }) => name);
   return [
     `first open ${addresses.join(', ')} in the firewall, for the other servers and for clients`,
-    'each new node keeps its data in /var/lib/kv-NAME, so mount a data disk there if the system disk is too small',
+    hasSingle(running, folder)
+      ? 'each new node keeps its data in /var/lib/kv-NAME. If a data disk is mounted at /var/lib/kv, share-disk.sh puts that directory on it'
+      : 'each new node keeps its data in /var/lib/kv-NAME, so mount a data disk there if the system disk is too small',
     '',
     ...describeServices(invited, folder, kv, running),
     `without systemd, also restart ${names} with --nodes-on-machine ${all.length}`,
@@ -89,8 +93,16 @@ function unitOf(member: MemberConfig, folder: Folder): string | undefined {
   return first.name === member.name ? 'kv' : undefined;
 }
 
+function hasSingle(members: readonly MemberConfig[], folder: Folder): boolean {
+  return members.some((each) => unitOf(each, folder) === 'kv');
+}
+
+function installed(file: string): string {
+  return `"$(npm root --global)/kv/deploy/systemd/${file}"`;
+}
+
 function copyUnit(name: string): string {
-  return `sudo cp "$(npm root --global)/kv/deploy/systemd/${name}.service" /etc/systemd/system/`;
+  return `sudo cp ${installed(`${name}.service`)} /etc/systemd/system/`;
 }
 
 function divideMemory(units: string, nodes: number): string[] {

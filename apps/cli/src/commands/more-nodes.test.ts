@@ -112,6 +112,7 @@ it('the steps of kv status mend a server with two replicas under load, and kv in
 
   const steps = (await kv(again.replace(first, `${first}:${port}`))).out;
   expect(steps).toContain(`first open ${first}:${port} in the firewall`);
+  expect(steps).toMatch(/share-disk\.sh" node-1-2\n[^]*restart kv\n/);
   expect(steps).toMatch(
     /KV_NODES_ON_MACHINE=2.*\/kv\.service\.d\/.*\n.*daemon-reload\nsudo systemctl restart kv\n.*enable kv@node-1-2\n/,
   );
