@@ -22,3 +22,10 @@ export function sizeBesideHotSpot(measure: Measure, { history, placement, situat
   const othersAtTarget = (hot + others) / peak - hot;
   return placement.sizeFor(allOthers / Math.max(othersAtTarget, (hot * minOtherShare) / (1 - minOtherShare)));
 }
+
+/** False if the busiest member does not own the hot spot. Its load then has another cause, such as a slow disk or a greedy client. */
+export function isOwnerBusiest(measure: Measure, { history, situation: { hotSpot, loads } }: Group): boolean {
+  const { members, peak } = history.recent[measure];
+  const owners = hotSpot?.owners;
+  return owners === undefined || loads.some(({ name = '' }, at) => members[at] === peak && owners.includes(name));
+}

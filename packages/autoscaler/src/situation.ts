@@ -70,7 +70,14 @@ export interface Situation {
   /** The number of members that are down. They have no load and do not count for the bounds, but stay members. Default 0. */
   readonly down?: number | undefined;
   /** The key or group of keys with the most requests, which cannot be divided among members, and its fraction of all requests. */
-  readonly hotSpot?: { readonly name: string; readonly share: number } | undefined;
+  readonly hotSpot?:
+    | {
+        readonly name: string;
+        readonly share: number;
+        /** The names of the members that serve it. Default: the busiest members. */
+        readonly owners?: readonly string[] | undefined;
+      }
+    | undefined;
   /** The highest number of copies of any key. There are never fewer members than this. Default 1. */
   readonly copies?: number | undefined;
   /**

@@ -133,6 +133,22 @@ describe('a hot spot', () => {
     expect(follow(2.4, 0.55)).toMatchObject({ members: 7, rule: 'steady' });
   });
 
+  it.each([{ diskLoad: 1 }, { loop: 1 }, { refused: 0.1 }])(
+    'is not blamed for %o at a member that does not own it, so one trial ends the growth',
+    (load) => {
+      const run = watch(100);
+      const popular = { ...hotSpot, share: 0.25, owners: ['node-2', 'node-3', 'node-4'] };
+      const decide = (members: number) => run(70, { loads: loadsOf(members, 1, load), hotSpot: popular });
+      expect(decide(12).members).toBe(13);
+      expect(decide(13)).toMatchObject({ members: 13, rule: 'uneven' });
+    },
+  );
+
+  it('gets its nodes at once if the busiest member owns it', () => {
+    const popular = { ...hotSpot, share: 0.55, owners: ['node-1', 'node-2', 'node-3'] };
+    expect(watch(100)(70, { loads: loadsOf(6, 1, { diskLoad: 0.85 }), hotSpot: popular }).members).toBe(13);
+  });
+
   it.each([
     ['the other members are overloaded too', loadsOf(6, 6, { loop: 0.9 }), 0.9],
     ['it causes only a small part of the load', loadsOf(3, 3, { loop: 1 }), 0.2],

@@ -33,8 +33,8 @@ export interface ScalingSituation {
   })[];
   /** The number of members that are down. A decision counts them too. */
   readonly down?: number;
-  /** The key or hash tag with the most requests, and its fraction of them. The name does not reveal the key. */
-  readonly hotSpot?: { readonly name: string; readonly share: number };
+  /** The key or hash tag with the most requests, its fraction of them, and the names of its owners. Its name does not reveal the key. */
+  readonly hotSpot?: { readonly name: string; readonly share: number; readonly owners?: readonly string[] };
   /** The highest number of copies of any key. */
   readonly copies: number;
   /** The data centres that are sized by their own loads, with the most copies of a key there. Absent if there is only one. */

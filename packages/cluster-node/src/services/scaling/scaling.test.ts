@@ -283,6 +283,7 @@ it.each([
   }
   expect(policy.last?.hotSpot?.name).toMatch(new RegExp(`^one ${what} in partition \\d+ of keyspace default$`));
   expect(policy.last?.hotSpot?.share).toBeCloseTo(0.8, 1);
+  expect(policy.last?.hotSpot?.owners?.toSorted()).toEqual(policy.last?.loads.map(({ name }) => name).toSorted());
   const { hotSpot } = scalingOf(cluster)[2]!;
   expect(hotSpot).toMatchObject({ keyspaceId: 1, isTag });
   expect(Buffer.from(hotSpot!.key).toString()).toMatch(isTag ? /^\{shop\}:/ : /^session:1$/);

@@ -78,7 +78,9 @@ export function describeSituation(parts: SituationParts, known: Known): Describe
     copies: Math.max(1, ...replicationFactors),
     vacancies: maxMembers - state.members.length,
     waitingFor: doubtAbout(parts, allDown, isExcused) ?? (seesMoves ? undefined : change) ?? silent,
-    ...(hotSpot && { hotSpot: { name: nameOf(hotSpot, topology), share: hotSpot.share } }),
+    ...(hotSpot && {
+      hotSpot: { name: nameOf(hotSpot, topology), share: hotSpot.share, owners: ownersOf(hotSpot, topology) },
+    }),
     ...(bounds && { bounds: { minMembers: bounds.min, maxMembers: bounds.max } }),
     ...centresIn(state, down, seesMoves ? known.starting : undefined),
     ...(seesMoves && { isMoving: moves !== undefined, starting: count, replicationFactors, idealCopies }),
@@ -136,6 +138,13 @@ function hottestOf(loads: readonly MemberLoad[]): HotSpot | undefined {
 function nameOf({ keyspaceId, partition, isTag }: HotSpot, topology: PlacedTopology): string {
   const keyspace = topology.keyspaceById(keyspaceId)?.name ?? keyspaceId;
   return `one ${isTag ? 'hash tag' : 'key'} in partition ${partition} of keyspace ${keyspace}`;
+}
+
+/** The report of a hot spot may name a keyspace that has been dropped since. */
+function ownersOf({ keyspaceId, partition }: HotSpot, topology: PlacedTopology): string[] {
+  const keyspace = topology.keyspaceById(keyspaceId);
+  if (keyspace === undefined) return [];
+  return topology.owners(keyspace, partition).flatMap((id) => topology.member(id)?.name ?? []);
 }
 
 /** Returns the reason why no decision is possible, if there is one. */
