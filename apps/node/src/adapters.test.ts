@@ -159,7 +159,7 @@ describe.each([
 
   it('clear removes the value of an earlier set that was not awaited', async () => {
     const keyspace = kv.keyspace();
-    const [set, scan] = [vitest.vi.spyOn(keyspace, 'set'), vitest.vi.spyOn(keyspace, 'scanPage')];
+    const [set, scan] = [vitest.vi.spyOn(keyspace, 'set'), vitest.vi.spyOn(keyspace, 'scan')];
     const keyv = new Version({ store: new KeyvKv(keyspace), namespace: 'order', ...options });
     await Promise.all([keyv.set('other', 3), keyv.clear()]);
     expect(await keyv.get('other')).toBeUndefined();
