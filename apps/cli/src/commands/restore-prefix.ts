@@ -4,9 +4,10 @@ import { keyForm } from '@kv/node/system';
 import { findEndpoint } from '../admin/endpoint.ts';
 import { liveFirst } from '../admin/live-nodes.ts';
 import { describeScope } from '../backup/copying/backup-report.ts';
+import { readStatus } from '../backup/copying/members.ts';
 import { chooseBackup, chooseKeyspaces, describeChoice } from '../backup/restoring/choose-backup.ts';
 import { lossNotAccepted } from '../backup/restoring/data-loss.ts';
-import { LiveKeys } from '../backup/restoring/live-keys.ts';
+import { clockSpreadOf, LiveKeys } from '../backup/restoring/live-keys.ts';
 import type { PrefixResult } from '../backup/restoring/prefix-writer.ts';
 import { checkDestination, restorePrefix } from '../backup/restoring/restore-prefix.ts';
 import { timeoutMs } from '../backup/restoring/restore-state.ts';
@@ -65,7 +66,8 @@ export async function runForPrefix({ from, at, prefix: typed }: Request, options
       const remedy = 'create it first, or restore the whole keyspace without --prefix';
       throw new CommandError(`the cluster has no keyspace ${name}: ${remedy}`, 'UNKNOWN_KEYSPACE');
     }
-    const to = new LiveKeys(client, live, { replaces, isDry });
+    const clockSpreadMs = clockSpreadOf((await readStatus(endpoint)).clockOffsets);
+    const to = new LiveKeys(client, live, { replaces, isDry, clockSpreadMs });
     const { backup, warnings } = await chooseBackup(target, options.name, at);
     const keys = await keysToOpen(target, backup, options['key-file']);
     const keyspace = chooseKeyspaces(backup, [name], acceptsLoss)[0] as BackedUpKeyspace;

@@ -1,26 +1,58 @@
 import { Keyspace, KvError } from '@kv/client-sdk';
 import { BackdatedWriter } from '@kv/client-sdk/internal';
-import { parseVersion, type Version } from '@kv/quorum';
+import { nextStamp, parseVersion, type Version } from '@kv/quorum';
 import { afterEach, expect, it, vi } from 'vitest';
 import { useSource } from '../../testing/backup-setup.ts';
-import { LiveKeys } from './live-keys.ts';
+import { clockSpreadOf, LiveKeys } from './live-keys.ts';
 
 const source = useSource({ nodes: 1 });
 afterEach(() => void vi.restoreAllMocks());
 
-function restore(key: string): Promise<string> {
-  const live = new LiveKeys(source.kv, source.kv.cluster.keyspaces[0]!, { replaces: false, isDry: false });
-  return live.restore(Buffer.from(key), [
-    { contentType: 'text/plain', value: Buffer.from('old'), deadline: undefined },
-  ]);
+function restore(key: string, clockSpreadMs = 0, deadline?: number): Promise<string> {
+  const options = { replaces: false, isDry: false, clockSpreadMs };
+  const live = new LiveKeys(source.kv, source.kv.cluster.keyspaces[0]!, options);
+  return live.restore(Buffer.from(key), [{ contentType: 'text/plain', value: Buffer.from('old'), deadline }]);
 }
 
-it('LiveKeys.restore gives the value a version from before it began, so that writes in flight win', async () => {
-  const keyspace = source.kv.keyspace('default');
-  const now = vi.spyOn(BackdatedWriter.prototype, 'now');
-  expect(await restore('key')).toBe('restored');
-  const began = now.mock.results[0]?.value as Version;
-  expect(parseVersion(String((await keyspace.getEntry('key')).version)).ms).toBe(began.ms - 999);
+async function versionOf(key: string): Promise<Version> {
+  return parseVersion(String((await source.kv.keyspace('default').getEntry(key)).version));
+}
+
+it.each([
+  [0, 1000],
+  [60_000, 61_000],
+  [86_400_000, 900_000],
+])('with clocks that are %d ms apart, LiveKeys.restore backdates the value by %d ms', async (spreadMs, ageMs) => {
+  const nowMs = Date.now();
+  vi.spyOn(BackdatedWriter.prototype, 'nowMs').mockReturnValue(nowMs);
+  expect(await restore(`spread/${spreadMs}`, spreadMs)).toBe('restored');
+  expect((await versionOf(`spread/${spreadMs}`)).ms).toBe(nowMs - ageMs);
+});
+
+it('LiveKeys.restore wins over a recent tombstone, and loses to a write with the next stamp', async () => {
+  await source.kv.keyspace('default').delete('recent');
+  const next = { ...nextStamp(await versionOf('recent')), actor: '1'.padEnd(32, '0') };
+  expect(await restore('recent', 600_000)).toBe('restored');
+  const value = { contentType: 'text/plain', bytes: Buffer.from('new') };
+  const { outcome } = await new BackdatedWriter(source.kv, 'default').set(Buffer.from('recent'), value, next, {});
+  expect([outcome, await source.kv.keyspace('default').get('recent')]).toEqual(['applied', 'new']);
+});
+
+it('LiveKeys.restore judges deadlines by the clock, although versions are a day ahead', async () => {
+  const ahead = { ms: Date.now() + 86_400_000, counter: 0, actor: '1'.repeat(32) };
+  vi.spyOn(BackdatedWriter.prototype, 'now').mockReturnValue(ahead);
+  const expiresAt = Date.now() + 3_600_000;
+  expect(await restore('timed', 0, expiresAt)).toBe('restored');
+  expect(await source.kv.keyspace('default').getEntry('timed')).toMatchObject({ value: 'old', expiresAt });
+});
+
+it.each([
+  [[], 0],
+  [[-5], 5],
+  [[3, 7], 7],
+  [[-5, 7], 12],
+])('clockSpreadOf the offsets %j is %d', (offsets, spreadMs) => {
+  expect(clockSpreadOf(offsets.map((offsetMs) => ({ offsetMs })))).toBe(spreadMs);
 });
 
 it('LiveKeys.restore needs all replicas where the last write wins', async () => {

@@ -6,10 +6,11 @@
  * - siblings: the restored values replace only the siblings that were read.
  * - last-write-wins: the restored value has a version from before the restore began.
  */
+import { randomBytes } from 'node:crypto';
 import type { Entry, Keyspace, KeyspaceInfo, KvClient, KvError, SetOptions, Sibling } from '@kv/client-sdk';
 import { BackdatedWriter } from '@kv/client-sdk/internal';
 import type { BucketReader } from '@kv/cluster-node/internal';
-import { compareVersions, parseVersion, type Version } from '@kv/quorum';
+import { compareVersions, nextStamp, parseVersion, type Version } from '@kv/quorum';
 import { CommandError } from '../../terminal/command-error.ts';
 
 export type RestoredValue = ReturnType<BucketReader['unpack']>;
@@ -24,6 +25,8 @@ export interface LiveKeysOptions {
   /** True if keys that have another value get that of the backup. */
   readonly replaces: boolean;
   readonly isDry: boolean;
+  /** How far the clocks of the nodes are apart. A writer may follow the earliest, and this command the latest. */
+  readonly clockSpreadMs: number;
 }
 
 /** Some siblings of a key were written, or may be. A second restore would find the key present, and skip it. */
@@ -32,10 +35,18 @@ export class IncompleteKey extends Error {
 }
 
 /**
- * How far the clocks of other writers may be behind. Higher: more of their writes in flight win. Lower: `kv restore --at` is exact
+ * How far a writer may be behind the clock of its node. Higher: more writes in flight win. Lower: `kv restore --at` is exact
  * until closer to this restore, because it goes by versions.
  */
 const clockMarginMs = 1000;
+/** Replicas that have purged tombstones refuse versions that are an hour old. */
+const maxVersionAgeMs = 15 * 60_000;
+
+/** Returns the difference between the latest and the earliest clock. The offsets are from the clock of the node that reports them. */
+export function clockSpreadOf(offsets: readonly { readonly offsetMs: number }[]): number {
+  const all = offsets.map(({ offsetMs }) => offsetMs);
+  return Math.max(0, ...all) - Math.min(0, ...all);
+}
 
 export class LiveKeys {
   readonly #keyspace: Keyspace<Uint8Array>;
@@ -43,6 +54,8 @@ export class LiveKeys {
   readonly #backdated: BackdatedWriter;
   readonly #options: LiveKeysOptions;
   readonly #began: Version;
+  /** The time at which the restore began, by the earliest clock that a writer may have. */
+  readonly #earliestMs: number;
 
   /** The restore begins with this call. */
   constructor(client: KvClient, info: KeyspaceInfo, options: LiveKeysOptions) {
@@ -52,12 +65,13 @@ export class LiveKeys {
     this.#backdated = new BackdatedWriter(client, info.name);
     this.#options = options;
     this.#began = this.#backdated.now();
+    this.#earliestMs = this.#backdated.nowMs() - Math.ceil(options.clockSpreadMs) - clockMarginMs;
   }
 
   /** @param stored the value of the key in the backup, or all its siblings @throws KvError, CommandError, IncompleteKey */
   async restore(key: Uint8Array, stored: readonly RestoredValue[]): Promise<KeyOutcome> {
     const { replaces, isDry } = this.#options;
-    const nowMs = this.#backdated.now().ms;
+    const nowMs = this.#backdated.nowMs();
     const values = stored.filter(({ deadline = Infinity }) => deadline > nowMs);
     if (values.length === 0) return 'expired';
     const entry = await this.#read(key);
@@ -105,12 +119,20 @@ export class LiveKeys {
         (error: KvError) => (error.code === 'CONFLICT' ? false : Promise.reject(error)),
       );
     }
-    const earliest = { ...this.#began, ms: this.#began.ms - clockMarginMs };
-    const read = version === undefined ? earliest : parseVersion(version);
-    const above = read.ms > earliest.ms ? read : earliest;
     const value = { contentType: only.contentType, bytes: only.value };
-    const { outcome } = await this.#backdated.setAbove(key, value, above, { ...optionsFor(only), level: 'quorum' });
+    const options = { ...optionsFor(only), level: 'quorum' } as const;
+    const { outcome } = await this.#backdated.set(key, value, this.#versionAbove(version), options);
     return outcome === 'applied';
+  }
+
+  /** Returns a version that wins over the one that was read, and loses to the writes since the restore began. */
+  #versionAbove(version: string | undefined): Version {
+    const ms = Math.max(this.#earliestMs, this.#backdated.nowMs() - maxVersionAgeMs);
+    const read = version === undefined ? undefined : parseVersion(version);
+    // While versions are ahead of the clocks, they differ only in their counters. So the next millisecond would be too high.
+    const stamp = read !== undefined && read.ms >= ms ? nextStamp(read) : { ms, counter: 0 };
+    // The zeros make it lose to another write with the same stamp.
+    return { ...stamp, actor: randomBytes(8).toString('hex').padStart(32, '0') };
   }
 
   async #writeSiblings(key: Uint8Array, values: readonly RestoredValue[], context: string | undefined): Promise<true> {

@@ -19,23 +19,21 @@ export class BackdatedWriter {
     this.#calls = new PreparedCalls(cluster, keyspace);
   }
 
-  /** Returns the version of a write at this moment, by the clock of the nodes. */
+  /** Returns the version of a write at this moment. After a wrong clock, versions may be far ahead of {@link nowMs}. */
   now(): Version {
     return this.#cluster.watching.clock.stamp();
   }
 
+  /** Returns the time by the clock of the node that answered last, in milliseconds since 1970. */
+  nowMs(): number {
+    return Math.trunc(this.#cluster.watching.clock.nowMs());
+  }
+
   /**
-   * In a last-write-wins keyspace: writes with a version just above `above`, so that all later writes win. As for `touch`, the
-   * version is at most 15 minutes old, because replicas refuse much older ones.
+   * In a last-write-wins keyspace: writes with this version, which no other write of the key may have.
    * @throws KvError as `set`
    */
-  setAbove(
-    key: Uint8Array,
-    { contentType, bytes }: Pick<EncodedValue, 'contentType' | 'bytes'>,
-    above: Version,
-    options: SetOptions,
-  ): Promise<WriteResult> {
-    const value = { contentType, bytes, version: above, deadline: undefined };
-    return this.#calls.write('set', { key, options }, (own) => (call) => call.rewrite(own, value, options))();
+  set(key: Uint8Array, value: EncodedValue, version: Version, options: SetOptions): Promise<WriteResult> {
+    return this.#calls.write('set', { key, options }, (own) => (call) => call.write(own, value, options, version))();
   }
 }
