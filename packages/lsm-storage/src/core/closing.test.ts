@@ -1,4 +1,4 @@
-/** Closing under reads: none may go on in a file that was closed, since its descriptor may be another file's by then. */
+/** Tests close() during reads. No read may use a closed file, because its descriptor may already belong to another file. */
 
 import { describe, expect, it } from 'vitest';
 import { CrashableFileSystem } from '../contract/index.ts';
@@ -11,7 +11,7 @@ const OPTIONS = { blockBytes: 256, separateBytes: 100 };
 const inline = (i: number): Uint8Array => bytes(`key${String(i).padStart(2, '0')}`);
 const apart = (i: number): Uint8Array => bytes(`large${String(i).padStart(2, '0')}`);
 
-/** A store of cold runs and value files, all of whose reads wait. */
+/** Opens a store with uncached runs and value files, and holds all of its disk reads. */
 async function coldStore(): Promise<{ engine: StorageEngine; reads: HeldReads }> {
   const disk = new CrashableFileSystem();
   const writer = await openOn(disk, OPTIONS);
@@ -27,8 +27,8 @@ async function coldStore(): Promise<{ engine: StorageEngine; reads: HeldReads }>
   return { engine, reads };
 }
 
-describe('closing', () => {
-  it('waits for reads in flight, which answer', async () => {
+describe('close()', () => {
+  it('waits for reads in flight, which return their values', async () => {
     const { engine, reads } = await coldStore();
     const snapshot = engine.snapshot();
     const answers = [
@@ -58,7 +58,7 @@ describe('closing', () => {
     snapshot.release();
   });
 
-  it('gives up a verification under way between two reads, and waits for that', async () => {
+  it('cancels a running verify(), and waits for its current read', async () => {
     const { engine, reads } = await coldStore();
     const verifying = codeOf(() => engine.verify());
     expect(await isSettled(verifying)).toBe(false);
@@ -70,7 +70,7 @@ describe('closing', () => {
     expect(reads).toMatchObject({ closedUnderRead: [], readsOfClosed: [] });
   });
 
-  it('gives up a checkpoint under way, whose files it closes after their reads', async () => {
+  it('cancels a running checkpoint, and closes its files only after their reads end', async () => {
     const { engine, reads } = await coldStore();
     const making = codeOf(() => engine.checkpoint('kept'));
     expect(await isSettled(making)).toBe(false);
@@ -82,7 +82,7 @@ describe('closing', () => {
     expect(reads).toMatchObject({ closedUnderRead: [], readsOfClosed: [] });
   });
 
-  it('waits for a read that fails, too', async () => {
+  it('also waits for a read that fails', async () => {
     const { engine, reads } = await coldStore();
     const reading = codeOf(() => engine.get(inline(3)));
     const closing = engine.close();

@@ -5,14 +5,14 @@ import { CrashEnumeration } from '../testing/crash-enumeration.ts';
 import { soak } from '../testing/soak.ts';
 import { wrapFileSystem } from '../testing/wrapped-file-system.ts';
 
-/** A file system on which the syncs that the test picks are not done, though they are said to be. */
+/** Wraps a file system so that the selected syncs report success but do nothing. */
 function withoutSync(fileSystem: FileSystem, skips: (path: string) => boolean): FileSystem {
   return wrapFileSystem(fileSystem, (file) => ({ sync: async () => (skips(file.path) ? undefined : file.sync()) }), {
     syncDirectory: async (path) => (skips('directory') ? undefined : fileSystem.syncDirectory(path)),
   });
 }
 
-/** A file system on which nothing is written to files that are there already. */
+/** Wraps a file system so that writes to files that were opened with `modify` are dropped. */
 function withoutRewriting(fileSystem: FileSystem): FileSystem {
   const opened = new Set<string>();
   return wrapFileSystem(
@@ -34,16 +34,16 @@ function withCombinedCalls(fileSystem: FileSystem, { syncs }: { syncs: boolean }
   }));
 }
 
-/** All calls when it is on, and the more subsets the more it is to do; a part of them when not. */
+/** A soak run crashes at every call and tries more subsets of the unsynced writes. A normal run samples the calls. */
 const thorough = soak.on ? { every: 1, subsets: soak.times(2) / 5 } : { every: 73, subsets: 4 };
-/** Where more is unsynced at a time there are more disks to a call. */
+/** More unsynced data gives more disk images for each call, so these plans sample fewer calls. */
 const sparser = soak.on ? thorough : { every: 149, subsets: 4 };
 const sparsest = soak.on ? thorough : { every: 131, subsets: 2 };
-/** Groups that take several pages, of which the last is written anew with every change of the length. */
+/** Groups that span several pages. The last page is rewritten whenever the length of the file changes. */
 const large = { longestValue: 8000, options: { memtableBytes: 60_000 } };
 
 describe('power loss at every call', { timeout: soak.timeout }, () => {
-  it('leaves whole groups in their order, everything acknowledged, and no file too many', async () => {
+  it('recovers whole groups in order, with all acknowledged writes and no orphan files', async () => {
     const enumeration = new CrashEnumeration({ seed: 1, operations: 500, ...thorough });
     const { calls, disks, stats, violations } = await enumeration.run();
     expect(violations).toEqual([]);
@@ -55,7 +55,7 @@ describe('power loss at every call', { timeout: soak.timeout }, () => {
   });
 
   it.each(['periodic', 'none'] as const)(
-    'with %s leaves groups without a gap, up to the last sync or flush at least',
+    'with durability %s, recovers groups without a gap, at least up to the last sync or flush',
     async (durability) => {
       const enumeration = new CrashEnumeration({ seed: 3, operations: 500, ...sparser, options: { durability } });
       const { calls, disks, stats, violations } = await enumeration.run();
@@ -68,7 +68,7 @@ describe('power loss at every call', { timeout: soak.timeout }, () => {
   );
 
   it.each(['group', 'none'] as const)(
-    'with %s leaves all that an opening has shown, also what a failed sync left in memory alone',
+    'with durability %s, keeps every write that an earlier open recovered, even after a failed sync',
     async (durability) => {
       const plan = { seed: 4, operations: 250, failedSyncs: 17, ...sparsest, ...large };
       const { openings, violations } = await new CrashEnumeration({
@@ -93,7 +93,7 @@ describe('power loss at every call', { timeout: soak.timeout }, () => {
     expect(reasons).toContain('garbage');
   });
 
-  it('leaves everything acknowledged if one call writes and syncs a group', async () => {
+  it('recovers all acknowledged writes when tryWriteAndSync writes and syncs a group in one call', async () => {
     const wrap = (fileSystem: FileSystem): FileSystem => withCombinedCalls(fileSystem, { syncs: true });
     const plan = { seed: 7, operations: 40, every: soak.on ? 1 : 7, subsets: 1, wrap };
     const { stats, violations } = await new CrashEnumeration(plan).run();
@@ -101,36 +101,36 @@ describe('power loss at every call', { timeout: soak.timeout }, () => {
     expect(stats.flushes).toBeGreaterThan(0);
   });
 
-  it('leaves a log that is kept for others without a gap', async () => {
+  it('leaves no gap in a kept log', async () => {
     const plan = { seed: 5, operations: 300, keepsLog: true, ...sparser };
     const { stats, violations } = await new CrashEnumeration(plan).run();
     expect(violations).toEqual([]);
     expect(stats.flushes).toBeGreaterThan(10);
   });
 
-  // The search itself is put to the test: what is left out must be found.
-  it('finds that what a failed sync left in memory alone is not written again', async () => {
+  // These tests check the crash enumeration itself: it must detect each planted fault.
+  it('detects that data left in the page cache by a failed sync is not rewritten', async () => {
     const plan = { seed: 4, operations: 60, failedSyncs: 17, every: 9, subsets: 1, ...large, wrap: withoutRewriting };
     const { violations } = await new CrashEnumeration(plan).run();
     expect(violations.length).toBeGreaterThan(0);
   });
 
-  it('finds that a call which should write and sync only writes', async () => {
+  it('detects a tryWriteAndSync that does not sync', async () => {
     const wrap = (fileSystem: FileSystem): FileSystem => withCombinedCalls(fileSystem, { syncs: false });
     const { violations } = await new CrashEnumeration({ seed: 7, operations: 40, every: 3, subsets: 1, wrap }).run();
     expect(violations.length).toBeGreaterThan(0);
   });
 
   it.each<[string, (path: string) => boolean, Durability?]>([
-    ['the log, between segments,', (path) => path.endsWith('.log'), 'none'],
-    ['the log, now and then,', (path) => path.endsWith('.log'), 'periodic'],
-    ['sorted runs, and of no group,', (path) => path.endsWith('.run'), 'none'],
+    ['the log with durability none', (path) => path.endsWith('.log'), 'none'],
+    ['the log with durability periodic', (path) => path.endsWith('.log'), 'periodic'],
+    ['sorted runs with durability none', (path) => path.endsWith('.run'), 'none'],
     ['the log', (path) => path.endsWith('.log')],
     ['sorted runs', (path) => path.endsWith('.run')],
     ['value files', (path) => path.endsWith('.values')],
     ['the manifest', (path) => path.startsWith('manifest')],
     ['the directory', (path) => path === 'directory'],
-  ])('finds that the syncs of %s are left out', async (_, skips, durability = 'group') => {
+  ])('detects skipped syncs of %s', async (_, skips, durability = 'group') => {
     const wrap = (fileSystem: FileSystem): FileSystem => withoutSync(fileSystem, skips);
     const enumeration = new CrashEnumeration({
       seed: 2,

@@ -1,6 +1,6 @@
 /**
- * Damage to any file, anywhere: a typed error or the right answer, never a wrong value. Only what a crash may do to the
- * end of the log is no damage: there, the state of an earlier moment is right.
+ * Damage anywhere in any file must give a typed error or the right answer, never a wrong value. The exception is damage
+ * to the end of the log that a crash could cause: the store may then open with an earlier state.
  */
 
 import { describe, expect, it } from 'vitest';
@@ -25,11 +25,11 @@ type Contents = ReadonlyMap<string, string>;
 
 interface Store {
   readonly disk: CrashableFileSystem;
-  /** What was in the store after each write, the last one included. */
+  /** The contents of the store after each write, including the last. */
   readonly history: readonly Contents[];
 }
 
-/** A store with three runs, their value files and two segments, closed in order or as a crash leaves it. */
+/** Builds a store with three runs, their value files and two segments. It is closed cleanly, or left as after a crash. */
 async function makeStore(closed: boolean): Promise<Store> {
   const disk = new CrashableFileSystem();
   let engine = await openOn(disk, OPTIONS, OVERRIDES);
@@ -73,7 +73,7 @@ const zero: Harm = (contents, random) => {
   return contents.fill(0, at, at + 1 + Math.floor(random() * 512));
 };
 
-/** What reading everything came to: contents, with typed errors left out; anything else is thrown. */
+/** Reads all keys. Returns the values found, and the keys whose reads threw a typed error. Rethrows other errors. */
 function readAll(engine: StorageEngine, keys: Iterable<string>): { found: Map<string, string>; refused: Set<string> } {
   const found = new Map<string, string>();
   const refused = new Set<string>();
@@ -89,7 +89,7 @@ function readAll(engine: StorageEngine, keys: Iterable<string>): { found: Map<st
   return { found, refused };
 }
 
-/** A CorruptionError, or a manifest that says it is of another format; `path`: the file it must name. */
+/** Expects a `CorruptionError` or `UNSUPPORTED_FORMAT`. `path` is the damaged file, if known. */
 function expectTyped(error: unknown, path?: string): void {
   if (!(error instanceof StorageError)) throw error;
   if (error.code === 'UNSUPPORTED_FORMAT') return;
@@ -97,11 +97,11 @@ function expectTyped(error: unknown, path?: string): void {
   // A segment that is cut exactly between two frames looks like an older copy of itself.
   if (/^\d+\.log does not belong to this store: it was written after \d+\.log was copied/.test(error.message)) return;
   expect(error.message).toContain(`${error.file} is corrupted at byte ${error.offset}: `);
-  // What runs refer to may be missing in the one, or damaged in the other.
+  // A bad value may be reported against the value file, or against the run that points to it.
   if (path !== undefined && path.endsWith('s')) expect([path, path.replace('.values', '.run')]).toContain(error.file);
 }
 
-/** Whether what was found is the contents of some moment, as far as it could be read; and the same by scanning. */
+/** True if the readable keys match one of the `moments`, and a scan agrees with the lookups. */
 function isRight(engine: StorageEngine, moments: readonly Contents[]): boolean {
   const keys = new Set(moments.flatMap((contents) => [...contents.keys()]));
   const { found, refused } = readAll(engine, keys);
@@ -118,7 +118,7 @@ function isRight(engine: StorageEngine, moments: readonly Contents[]): boolean {
   return right;
 }
 
-/** Harms one file in many ways; gives back how often opening or reading refused, and how often all was right. */
+/** Damages one file in many ways and checks the reads each time. Returns how often the store refused to open. */
 async function harmFile(store: Store, path: string, times: number, moments: readonly Contents[]): Promise<number> {
   const random = seededRandom(path.length + times);
   let refused = 0;
@@ -134,7 +134,7 @@ async function harmFile(store: Store, path: string, times: number, moments: read
       continue;
     }
     expect(isRight(engine, moments), `${path}, harm ${i}`).toBe(true);
-    // A merge carries no damage over, whatever it makes of the rest.
+    // A compaction may fail, but must not copy the damage into its output.
     await engine.compact().catch(expectTyped);
     expect(isRight(engine, moments), `${path}, harm ${i}, merged`).toBe(true);
     await engine.close();
@@ -144,7 +144,7 @@ async function harmFile(store: Store, path: string, times: number, moments: read
 
 describe('damage', { timeout: soak.timeout }, () => {
   it.each(['.run', '.values', '.log', 'manifest.db'])(
-    'of a %s is refused or does no harm',
+    'to a %s file causes a typed error or no wrong value',
     { tags: 'thorough' },
     async (suffix) => {
       const store = await makeStore(true);
@@ -165,7 +165,7 @@ describe('damage', { timeout: soak.timeout }, () => {
     },
   );
 
-  it('of the log of a crashed store is refused, or is a torn tail', { tags: 'thorough' }, async () => {
+  it('to the log of a crashed store causes a typed error, or counts as a torn tail', { tags: 'thorough' }, async () => {
     const store = await makeStore(false);
     const paths = (await store.disk.list('')).filter((name) => name.endsWith('.log'));
     for (const path of paths) {
@@ -174,7 +174,7 @@ describe('damage', { timeout: soak.timeout }, () => {
     }
   });
 
-  it('of any single bit of a sealed last segment loses nothing unnoticed', { tags: 'thorough' }, async () => {
+  it('to a single bit of a sealed last segment never loses data silently', { tags: 'thorough' }, async () => {
     const store = await makeStore(true);
     const path = (await store.disk.list('')).filter((name) => name.endsWith('.log')).at(-1)!;
     const whole = store.disk.contents(path);
@@ -193,7 +193,7 @@ describe('damage', { timeout: soak.timeout }, () => {
     }
   });
 
-  it('of a run leaves the rest of the store readable, and says which file it was', async () => {
+  it('to a run leaves the rest of the store readable, and the error names the file', async () => {
     const store = await makeStore(true);
     const path = (await store.disk.list('')).findLast((name) => name.endsWith('.run'))!;
     const contents = store.disk.contents(path);
@@ -209,7 +209,7 @@ describe('damage', { timeout: soak.timeout }, () => {
     await engine.close();
   });
 
-  it('that swaps two files of a kind is noticed', async () => {
+  it('that swaps two files of the same kind makes open() fail with CORRUPTION', async () => {
     for (const suffix of ['.run', '.values', '.log']) {
       const store = await makeStore(true);
       const [first, second] = (await store.disk.list('')).filter((name) => name.endsWith(suffix));
@@ -220,7 +220,7 @@ describe('damage', { timeout: soak.timeout }, () => {
     }
   });
 
-  it('of a value fails only the reads of that value, also asynchronous ones', async () => {
+  it('to a value fails only the reads of that value, synchronous or asynchronous', async () => {
     const store = await makeStore(true);
     const path = (await store.disk.list('')).findLast((name) => name.endsWith('.values'))!;
     const contents = store.disk.contents(path);
@@ -241,7 +241,7 @@ describe('damage', { timeout: soak.timeout }, () => {
     await engine.close();
   });
 
-  it('of the log under a running store is not carried into a run: the flush uses the memtable', async () => {
+  it('to the log of an open store does not reach a run, because the flush falls back to the memtable', async () => {
     const disk = new CrashableFileSystem();
     const engine = await openOn(disk, OPTIONS, OVERRIDES);
     for (let i = 0; i < 30; i++) await engine.put(bytes(`key${i}`), bytes(`value ${i}`.repeat(30)));
@@ -266,7 +266,7 @@ describe('damage', { timeout: soak.timeout }, () => {
     }
   });
 
-  it('of the log, whenever power is lost: the flush from memory is there, or the damaged log is', {
+  it('to the log, followed by a power loss during the flush, leaves all data or a CORRUPTION error', {
     tags: 'thorough',
   }, async () => {
     const damaged = async (): Promise<{ disk: CrashableFileSystem; engine: StorageEngine }> => {

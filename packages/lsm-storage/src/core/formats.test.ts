@@ -1,4 +1,4 @@
-/** The bytes on disk are frozen: what this version writes, later versions must read. Drawn in docs/formats. */
+/** The on-disk formats are frozen: later versions must read the files that this version writes. See docs/formats. */
 
 import { describe, expect, it } from 'vitest';
 import { CrashableFileSystem } from '../contract/index.ts';
@@ -9,7 +9,7 @@ import { segmentFileName } from './io/file-names.ts';
 import { KIND_PUT, KIND_TOMBSTONE } from './memtable/log-entry.ts';
 
 describe('formats', () => {
-  it('of the commit log are frozen', async () => {
+  it('the bytes of a commit log segment match the snapshot', async () => {
     const disk = new CrashableFileSystem();
     const logged = new LoggedMemtable(disk, 3, 7);
     await logged.begin();

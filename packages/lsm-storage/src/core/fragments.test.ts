@@ -1,4 +1,4 @@
-/** Runs of several files, and the compactions that write them step by step. */
+/** Tests runs that consist of several files, and the compactions that write them step by step. */
 
 import { setImmediate as turn } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
@@ -23,7 +23,7 @@ interface Scene {
   readonly random: Random;
 }
 
-/** Some batches keep to a part of the keys, so that the runs differ in their bounds. */
+/** Writes and flushes a random batch. Some batches use only a part of the keys, so that the runs differ in their bounds. */
 async function writeBatch({ engine, contents, random }: Scene): Promise<void> {
   const width = random() < 0.5 ? KEYS : KEYS / 6;
   const start = random() * (KEYS - width);
@@ -189,7 +189,7 @@ describe('a repair while a reader keeps obsolete files', { timeout: soak.timeout
   it.each([
     ['fragments', true],
     ['undivided runs', false],
-  ])('brings no key back after all %s were deleted', async (_name, hasFragments) => {
+  ])('restores no deleted key after all %s were deleted', async (_name, hasFragments) => {
     const scene = await filled(7, 10, { mayWriteFragments: () => hasFragments });
     const { disk, engine, contents, random } = scene;
     const snapshot = engine.snapshot();
@@ -202,7 +202,7 @@ describe('a repair while a reader keeps obsolete files', { timeout: soak.timeout
     await engine.close();
   });
 
-  it('brings no key back if the disk had no space for the markers at first', async () => {
+  it('restores no deleted key if the disk was at first too full for the `.obsolete` markers', async () => {
     const scene = await filled(7, 10);
     const { disk, engine, contents } = scene;
     const snapshot = engine.snapshot();
@@ -239,7 +239,7 @@ describe('a repair while a reader keeps obsolete files', { timeout: soak.timeout
 });
 
 describe('a repair after the removal of a run failed', () => {
-  it('brings no key back', async () => {
+  it('restores no deleted key', async () => {
     const scene = await filled(7, 10);
     const { disk, engine, contents } = scene;
     const stuck = await filesOf(disk, '.run');
@@ -255,7 +255,7 @@ describe('a repair after the removal of a run failed', () => {
 });
 
 describe('fragments', () => {
-  it('begin only when they are allowed, and go on after that', async () => {
+  it('are written only once mayWriteFragments allows them, and from then on even if it no longer does', async () => {
     let isAllowed = false;
     const scene = await filled(4, 10, { mayWriteFragments: () => isAllowed });
     const versionsAfterMerge = async (): Promise<unknown> => {
@@ -308,7 +308,7 @@ describe('fragments', () => {
     await engine.close();
   });
 
-  it('are all in a checkpoint', async () => {
+  it('are all included in a checkpoint', async () => {
     const { disk, engine } = await filled(5, 10);
     const { path } = await engine.checkpoint('copy');
     expect((await filesOf(disk, '.run', path)).length).toBe(engine.stats().runFiles);

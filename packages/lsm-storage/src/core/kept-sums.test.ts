@@ -1,4 +1,4 @@
-/** The sums that follow the edits of a store must equal a fresh count from its manifest. */
+/** The totals that a store updates with each edit must equal a fresh count from its manifest. */
 
 import { afterEach, expect, it, vi } from 'vitest';
 import { CrashableFileSystem, seededRandom } from '../contract/index.ts';
@@ -51,7 +51,7 @@ async function open(disk: CrashableFileSystem, clock: ManualClock): Promise<Subj
   return { disk, engine, ...inner };
 }
 
-/** Loading also checks the checksum that the commits have kept. */
+/** Loading also verifies the checksum that the commits update incrementally. */
 async function stateOn(disk: CrashableFileSystem): Promise<ManifestState> {
   const manifest = await openManifestImage(disk);
   return manifest.load().finally(() => manifest.close());
@@ -165,7 +165,7 @@ async function runWorkload(seed: number, steps: number): Promise<Set<string>> {
   return seen;
 }
 
-it('each kept sum equals a fresh count, after flushes, compactions, range deletions, failures and crashes', {
+it('each running total equals a fresh count, after flushes, compactions, range deletions, failures and crashes', {
   tags: 'thorough',
 }, async () => {
   const seen = new Set<string>();

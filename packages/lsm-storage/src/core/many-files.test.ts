@@ -73,12 +73,12 @@ describe('in a store with many files', { tags: 'thorough' }, () => {
 
   afterEach(() => clock.until(engine.close()));
 
-  it('a put and the statistics touch none', async () => {
+  it('put() and stats() touch no file description', async () => {
     expect(await filesTouchedBy(() => engine.put(keyAt(1), VALUE))).toBe(0);
     expect(await filesTouchedBy(() => engine.stats())).toBe(0);
   });
 
-  it('a get, and a page of a move, touch only those of a binary search', async () => {
+  it('a get, and a short scan followed by a batch, touch only the files of a binary search', async () => {
     const search = Math.ceil(Math.log2(2 * FILES)) + 1;
     expect(await filesTouchedBy(() => engine.get(keyAt(100)))).toBeLessThanOrEqual(search);
     const page = async (): Promise<void> => {
@@ -92,12 +92,12 @@ describe('in a store with many files', { tags: 'thorough' }, () => {
     expect(await filesTouchedBy(page)).toBeLessThanOrEqual(search);
   });
 
-  it('a flush touches only those that its sample of keys is looked up in', async () => {
+  it('a flush touches only the files in which its sampled keys are looked up', async () => {
     expect(await filesTouchedBy(() => flushNew(0))).toBeLessThanOrEqual(Math.log2(2 * FILES));
     expect(engine.stats()).toMatchObject({ flushes: 1, valueFiles: FILES + 1 });
   });
 
-  it('so does a flush above a range tombstone', async () => {
+  it('a flush above a range tombstone also touches only a logarithmic number of files', async () => {
     await engine.deleteRange(keyAt(0), keyAt(5));
     await flushNew(0);
     engine.stats();
@@ -107,7 +107,7 @@ describe('in a store with many files', { tags: 'thorough' }, () => {
     expect(engine.stats().garbageBytes).toBeGreaterThan(5 * VALUE.length);
   });
 
-  it('the checks of an idle store touch none', async () => {
+  it('the periodic checks of an idle store touch no file description', async () => {
     const idle = async (): Promise<void> => {
       for (let check = 0; check < 3; check++) await turns().then(() => clock.advance(10_000));
       await turns();
@@ -115,7 +115,7 @@ describe('in a store with many files', { tags: 'thorough' }, () => {
     expect(await filesTouchedBy(idle)).toBe(0);
   });
 
-  it('a step of the scrub, with its progress, touches two', async () => {
+  it('a scrub step and bytesLeft() together touch at most two files', async () => {
     let { next } = await engine.scrub.step();
     engine.scrub.bytesLeft(next);
     const step = async (): Promise<void> => {

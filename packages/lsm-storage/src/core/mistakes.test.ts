@@ -65,7 +65,7 @@ it.each(mistakes)('%s refuses a mistake with "%s", and changes nothing', async (
 });
 
 describe('put', () => {
-  it('takes the entry of a scan as its options', async () => {
+  it('accepts an entry from a scan as its options', async () => {
     const store = await openFilled();
     await store.put(a, value, { meta, deadline: NOW + 1000 });
     const [entry] = store.scan();
@@ -73,19 +73,19 @@ describe('put', () => {
     expect(store.getMeta(b)).toEqual({ meta, deadline: NOW + 1000, tombstone: false });
   });
 
-  it('takes a deadline that has just passed', async () => {
+  it('accepts a deadline that has just passed', async () => {
     const store = await openFilled();
     await store.put(a, value, { deadline: NOW - 1 });
     expect(valueAt(store, 'a')).toBeUndefined();
   });
 
-  it('takes an early deadline if the clock is early too', async () => {
+  it('accepts an early deadline if the clock is early too', async () => {
     const store = await openFilled(0);
     await store.put(a, value, { deadline: 1000 });
     expect(valueAt(store, 'a')).toBe('new');
   });
 
-  it('takes any deadline and option with the port trustsCaller', async () => {
+  it('accepts any deadline and unknown options if the port trustsCaller is set', async () => {
     const ports = {
       fileSystem: new CrashableFileSystem(),
       manifest: new MemoryManifest(),
@@ -98,7 +98,7 @@ describe('put', () => {
   });
 });
 
-it('readLogFiles yields a deadline in seconds so that batch takes it', async () => {
+it('readLogFiles yields a write with a deadline in seconds in a form that batch() accepts', async () => {
   const disk = new CrashableFileSystem();
   const store = await openFilled(NOW, disk);
   await store.keptLog.begin('backup');

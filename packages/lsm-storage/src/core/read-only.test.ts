@@ -24,8 +24,8 @@ async function bytesOf(disk: CrashableFileSystem): Promise<Map<string, Uint8Arra
   return new Map((await disk.list('')).map((name) => [name, disk.contents(name)]));
 }
 
-describe('a store that is opened for reading', () => {
-  it('has everything, replayed from the log too, and changes nothing', async () => {
+describe('a store opened with readOnly', () => {
+  it('reads all data, including the replayed log, and changes no file', async () => {
     const { disk, contents } = await closedStore();
     const before = await bytesOf(disk);
     const engine = await openForReading(disk);
@@ -37,7 +37,7 @@ describe('a store that is opened for reading', () => {
     expect(await bytesOf(disk)).toEqual(before);
   });
 
-  it('refuses whatever would write', async () => {
+  it('rejects every writing call with READ_ONLY', async () => {
     const { disk, contents } = await closedStore();
     const engine = await openForReading(disk);
     const key = bytes('key0001');
@@ -59,7 +59,7 @@ describe('a store that is opened for reading', () => {
     expect(await codeOf(() => engine.put(key, key))).toBe('CLOSED');
   });
 
-  it('begins no compaction, however much calls for one', async () => {
+  it('starts no compaction, even if its options call for one', async () => {
     const { disk } = await closedStore();
     const engine = await openForReading(disk, { scaling: -8, garbageRatio: 0.05 });
     await engine.settled();
@@ -67,7 +67,7 @@ describe('a store that is opened for reading', () => {
     await engine.close();
   });
 
-  it('leaves a torn tail, orphans and old segments where they are', async () => {
+  it('does not remove a torn tail, orphan files or old segments', async () => {
     const { disk, engine, contents } = await filledStore();
     await engine.put(bytes('last'), bytes('acknowledged'));
     const crashed = disk.afterPowerLoss(seededRandom(1));
@@ -86,7 +86,7 @@ describe('a store that is opened for reading', () => {
     expect(await bytesOf(crashed)).toEqual(before);
   });
 
-  it('leaves a damaged log where it is, and ends before the damage if it is told to', async () => {
+  it('does not change a damaged log, and stops before the damage with point-in-time recovery', async () => {
     const { disk, contents } = await closedStore();
     const [, newest] = await filesOf(disk, '.log');
     damage(disk, newest!);
@@ -99,7 +99,7 @@ describe('a store that is opened for reading', () => {
     expect(await bytesOf(disk)).toEqual(before);
   });
 
-  it('takes no space from the store, though there is none for the copy of its manifest', async () => {
+  it('does not release the reserve if there is no space to copy the manifest', async () => {
     const { disk } = await closedStore();
     disk.place(RESERVE_FILE, new Uint8Array(100));
     const load = (): Promise<never> => Promise.reject(new StorageError('DISK_FULL', 'no space for temporary files'));
@@ -108,14 +108,14 @@ describe('a store that is opened for reading', () => {
     expect(await disk.exists(RESERVE_FILE)).toBe(true);
   });
 
-  it('needs no lock, and shows its moment while another engine goes on', async () => {
+  it('takes no lock, and keeps showing the state at open while another engine writes', async () => {
     const { disk, engine, contents } = await filledStore();
     const before = new Map(contents);
     const reading = await openOn(disk, { ...FILLED_OPTIONS, readOnly: true, cacheBytes: 0 });
     await writeRound(engine, 1, contents);
     await engine.compact();
     expect(contentsOf(reading)).toEqual(before);
-    // At no rate: the clock of this store stands still.
+    // No rate limit, because the clock of this store stands still.
     expect((await reading.verify({ bytesPerSecond: 0 })).damage).toEqual([]);
     expect(contentsOf(engine)).toEqual(contents);
     await reading.close();

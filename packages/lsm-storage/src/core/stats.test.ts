@@ -1,4 +1,4 @@
-/** The figures that are reckoned from others: amplification, and the time for which writers were held back. */
+/** Tests the derived statistics: amplification, and the time for which writes were stalled. */
 
 import { describe, expect, it } from 'vitest';
 import { CrashableFileSystem } from '../contract/index.ts';
@@ -14,14 +14,14 @@ async function fill(engine: StorageEngine, length: number, keys: number): Promis
   await engine.flush();
 }
 
-/** What the engine's files take, by their suffix. */
+/** The total size of the files whose names match the pattern. */
 async function bytesOnDisk(disk: CrashableFileSystem, pattern: RegExp): Promise<number> {
   const names = (await disk.list('')).filter((name) => pattern.test(name));
   return names.reduce((sum, name) => sum + disk.contents(name).length, 0);
 }
 
 describe('write amplification', () => {
-  it('is what log, flushes and compactions wrote over what was given', async () => {
+  it('is the bytes written by log, flushes and compactions, divided by givenBytes', async () => {
     const disk = new CrashableFileSystem();
     let written = 0;
     disk.observe(({ operation, path, bytes: length }) => {
@@ -42,7 +42,7 @@ describe('write amplification', () => {
 });
 
 describe('space amplification', () => {
-  it('is 1 without runs and of one run, and rises by what replaces it until all is merged', async () => {
+  it('is 1 with at most one run, rises with overwrites, and returns to 1 after compact()', async () => {
     const disk = new CrashableFileSystem();
     const engine = await openOn(disk, OPTIONS);
     expect(engine.stats().spaceAmplification).toBe(1);
@@ -59,7 +59,7 @@ describe('space amplification', () => {
     await engine.close();
   });
 
-  it('counts values to which nothing points any more', async () => {
+  it('counts values to which no run points any more', async () => {
     const engine = await openOn(new CrashableFileSystem(), { ...OPTIONS, garbageRatio: 0.95 });
     await fill(engine, 2000, 200);
     await fill(engine, 2000, 50);
@@ -73,7 +73,7 @@ describe('space amplification', () => {
 });
 
 describe('stalls', () => {
-  it('are measured by the time for which groups were held back', async () => {
+  it('stalledMs measures the time for which groups were delayed', async () => {
     const clock = new ManualClock();
     const options = { ...OPTIONS, memtableBytes: 4096, slowdownRuns: 1, scaling: 2, compactionBytesPerSecond: 1000 };
     const engine = await openOn(new CrashableFileSystem(), options, { clock });
@@ -93,7 +93,7 @@ describe('stalls', () => {
     await clock.until(engine.close());
   });
 
-  it('are not longer because the clock for deadlines is set meanwhile', async () => {
+  it('stalledMs uses the monotonic clock, so a jump of the wall clock does not count', async () => {
     let [now, monotonicMs] = [0, 0];
     const pause = (): Promise<void> => new Promise(() => undefined);
     const clock = { now: () => now, monotonicMs: () => monotonicMs, pause };

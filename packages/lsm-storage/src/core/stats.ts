@@ -122,7 +122,8 @@ export function statsOf(sources: StatsSources): StorageStats {
   const valueBytes = values.bytes;
   const { overwrittenBytes, rangeDeletedBytes } = compactor.estimates;
   const liveBytes = Math.max(0, sum(runs.map(referencedBytes)) - overwrittenBytes - rangeDeletedBytes);
-  // A move calls this for each page. With a spread, V8 would add the fields one by one, which takes several times as long.
+  // A data move calls this for each page of keys. With a spread, V8 would add the fields one by one, which takes
+  // several times as long.
   return {
     state,
     pendingEntries: commits.pendingEntries,

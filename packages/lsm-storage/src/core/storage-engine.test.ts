@@ -30,7 +30,7 @@ async function openHeld(): Promise<{ engine: StorageEngine; syncs: HeldSyncs }> 
 }
 
 describe('compact', () => {
-  it('leaves one run and little of the values that were replaced, and tells what it did', async () => {
+  it('leaves one run and little garbage, and reports its work to onCompaction', async () => {
     const told: CompactionProgress[] = [];
     const options = {
       memtableBytes: 262_144,
@@ -59,7 +59,7 @@ describe('compact', () => {
 });
 
 describe('put, get and delete', () => {
-  it('give back what was put last, and nothing for what was deleted or never put', async () => {
+  it('return the last value put, and undefined for a deleted or unknown key', async () => {
     const engine = await open();
     await engine.put(KEY, bytes('one'));
     await engine.put(KEY, bytes('two'), { meta: bytes('meta'), deadline: 2_000_000 });
@@ -74,7 +74,7 @@ describe('put, get and delete', () => {
     await engine.close();
   });
 
-  it('take and give copies', async () => {
+  it('copy their arguments and their results', async () => {
     const engine = await open();
     const given = { key: bytes('key'), value: bytes('value '.repeat(30)), meta: bytes('meta') };
     const writing = engine.put(given.key, given.value, { meta: given.meta });
@@ -94,7 +94,7 @@ describe('put, get and delete', () => {
     await engine.close();
   });
 
-  it('accept Buffers and give plain bytes', async () => {
+  it('accept Buffers and return plain Uint8Arrays', async () => {
     const engine = await open();
     await engine.put(Buffer.from('key'), Buffer.from('value'), { meta: Buffer.from('meta') });
     expect(engine.getSync(Buffer.from('key'))?.constructor).toBe(Uint8Array);
@@ -102,7 +102,7 @@ describe('put, get and delete', () => {
     await engine.close();
   });
 
-  it('hold empty keys, metas and values, and the largest ones', { tags: 'thorough' }, async () => {
+  it('store empty and maximum-size keys, metas and values', { tags: 'thorough' }, async () => {
     const engine = await open();
     const largest = { key: new Uint8Array(65_535).fill(1), meta: new Uint8Array(255), value: new Uint8Array(2 ** 24) };
     await engine.put(NONE, NONE);
@@ -138,7 +138,7 @@ describe('put, get and delete', () => {
     await engine.close();
   });
 
-  it('take byte strings only, and say what else they got', async () => {
+  it('accept only a Uint8Array, and name the type that they got instead', async () => {
     const engine = await open();
     const data = new DataView(new ArrayBuffer(2));
     const wrongs: [unknown, string][] = [
@@ -189,7 +189,7 @@ describe('put, get and delete', () => {
     await engine.close();
   });
 
-  it('show a write once it is durable, not before, wherever it lies', async () => {
+  it('make a write visible only once it is durable', async () => {
     const { engine, syncs } = await openHeld();
     syncs.hold();
     const writing = engine.put(KEY, bytes('value'));
@@ -204,7 +204,7 @@ describe('put, get and delete', () => {
 });
 
 describe('batch', () => {
-  it('is written in its order: what it deletes by range stays deleted unless it comes later', async () => {
+  it('applies its operations in order: a range deletion removes earlier puts, but not later ones', async () => {
     const engine = await open();
     await engine.put(bytes('b'), bytes('old'));
     await engine.batch([
@@ -220,7 +220,7 @@ describe('batch', () => {
     await engine.close();
   });
 
-  it('keeps the meta of what it deletes', async () => {
+  it('stores the meta of a delete with the tombstone', async () => {
     const engine = await open();
     await engine.batch([{ type: 'delete', key: KEY, meta: bytes('who') }]);
     const found = [...engine.scanMeta({ tombstones: true })].map(({ key, meta }) => [text(key), text(meta)]);
@@ -239,7 +239,7 @@ describe('batch', () => {
     await engine.close();
   });
 
-  it('without operations waits for what was written before', async () => {
+  it('without operations waits for earlier writes', async () => {
     const { engine, syncs } = await openHeld();
     syncs.hold();
     const writing = engine.put(KEY, bytes('value'));
@@ -250,14 +250,14 @@ describe('batch', () => {
     await engine.close();
   });
 
-  it('is refused whole if it is too large, also where it is many operations that hold next to nothing', {
+  it('is refused entirely if it is too large, even if it consists of many tiny operations', {
     tags: 'thorough',
   }, async () => {
     const engine = await open();
     const value = new Uint8Array(2 ** 24);
     const large = Array.from({ length: 5 }, (): BatchOperation => ({ type: 'put', key: KEY, value }));
     expect(await codeOf(() => engine.batch(large))).toBe('INVALID_ARGUMENT');
-    // Each takes bytes of the log, though its key has none.
+    // Each operation takes bytes in the log, although its key and value are empty.
     const empty: BatchOperation = { type: 'put', key: NONE, value: NONE, deadline: 1 };
     const many: BatchOperation[] = new Array<BatchOperation>(5_000_000).fill(empty);
     expect(await codeOf(() => engine.batch(many))).toBe('INVALID_ARGUMENT');
@@ -267,7 +267,7 @@ describe('batch', () => {
 });
 
 describe('deadlines', () => {
-  it('make an entry a tombstone of its meta, or of none, from their moment on, in memory and on disk', async () => {
+  it('turn an entry into a tombstone with the same meta when they pass, in the memtable and in runs', async () => {
     const clock = new ManualClock(1000);
     const engine = await openOn(new CrashableFileSystem(), {}, { clock });
     await engine.put(bytes('plain'), bytes('v'), { deadline: 2000 });
@@ -286,7 +286,7 @@ describe('deadlines', () => {
     await engine.close();
   });
 
-  it('once passed, are seen by decisions: nothing without meta, a tombstone with one', async () => {
+  it('make decide see an expired entry as absent, or as a tombstone if it has a meta', async () => {
     const clock = new ManualClock(1000);
     const engine = await openOn(new CrashableFileSystem(), {}, { clock });
     await engine.put(bytes('plain'), bytes('v'), { deadline: 2000 });
@@ -306,7 +306,7 @@ describe('deadlines', () => {
 });
 
 describe('apply', () => {
-  it('judges against the same burst, the group in flight, the memtable and runs', async () => {
+  it('passes decide the newest version, from the same burst, the group in flight, the memtable or a run', async () => {
     const { engine, syncs } = await openHeld();
     const seen: (string | undefined)[] = [];
     const note: Decide = (current, _, value) => {
@@ -340,7 +340,7 @@ describe('apply', () => {
     await engine.close();
   });
 
-  it('says what the engine holds now, and writes what decide makes of both', async () => {
+  it('returns the outcome and the stored meta, and writes the merged version that decide returns', async () => {
     const engine = await open();
     const first = await engine.apply(KEY, offer(Uint8Array.of(5), 'five'), highest);
     expect(first).toEqual({ outcome: 'replaced', meta: Uint8Array.of(5) });
@@ -360,7 +360,7 @@ describe('apply', () => {
     await engine.close();
   });
 
-  it('sees nothing where a delete was last, and may keep it so', async () => {
+  it('passes undefined to decide after a delete or deleteRange, and "keep" leaves the key absent', async () => {
     const engine = await open();
     for (const remove of [() => engine.delete(KEY), () => engine.deleteRange(bytes('k'), bytes('l'))]) {
       await engine.put(KEY, bytes('value'), { meta: bytes('meta') });
@@ -377,7 +377,7 @@ describe('apply', () => {
     await engine.close();
   });
 
-  it('answers "kept" only when what was kept is durable', async () => {
+  it('resolves with "kept" only once the kept version is durable', async () => {
     const { engine, syncs } = await openHeld();
     syncs.hold();
     const winning = engine.apply(KEY, offer(Uint8Array.of(5), 'five'), highest);
@@ -407,7 +407,7 @@ describe('apply', () => {
     await engine.close();
   });
 
-  it('fails with what decide throws, and writes nothing', async () => {
+  it('rejects with the error that decide throws, and writes nothing', async () => {
     const engine = await open();
     const failure = new Error('cannot judge');
     const applying = engine.apply(KEY, offer(bytes('m'), 'v'), () => {
@@ -427,7 +427,7 @@ describe('scan', () => {
     return engine;
   }
 
-  it('gives metas without reading values', async () => {
+  it('scanMeta returns metas without reading values', async () => {
     const disk = new CrashableFileSystem();
     const engine = await openOn(disk);
     for (let i = 0; i < 20; i++) {
@@ -446,7 +446,7 @@ describe('scan', () => {
     await engine.close();
   });
 
-  it('is of one moment, also over writes, flushes and compactions in its midst', async () => {
+  it('sees a consistent snapshot despite concurrent writes, flushes and compactions', async () => {
     for (const reverse of [false, true]) {
       const engine = await filled();
       const seen: string[] = [];
@@ -463,7 +463,7 @@ describe('scan', () => {
     }
   });
 
-  it('left by break lets go of what it read from', async () => {
+  it('releases its files when the loop is left with break', async () => {
     const disk = new CrashableFileSystem();
     const engine = await openOn(disk);
     for (let i = 0; i < 20; i++) await engine.put(bytes(`k${i}`), bytes('v'));
@@ -475,7 +475,7 @@ describe('scan', () => {
     await engine.close();
   });
 
-  it('that fails lets go of what it read from', async () => {
+  it('releases its files when it fails', async () => {
     const disk = new CrashableFileSystem();
     const engine = await openOn(disk);
     await engine.put(KEY, bytes('v'));
@@ -494,7 +494,7 @@ describe('scan', () => {
     await engine.close();
   });
 
-  it('can be left and forgotten, also in the midst of a run that goes away', async () => {
+  it('blocks neither compact() nor close() if it is abandoned, and then fails with CLOSED', async () => {
     const engine = await filled();
     await engine.flush();
     const left = engine.scan();
@@ -517,7 +517,7 @@ describe('scan', () => {
     const engine = await filled();
     const iterator = engine.iterator();
     expect(iterator.nextv(2).map(({ key }) => text(key))).toEqual(['k10', 'k11']);
-    // Five bytes an entry: three of them are the first to come to eleven.
+    // Each entry has five bytes, so the third entry reaches the limit of eleven.
     expect(iterator.nextv(100, 11)).toHaveLength(3);
     expect(iterator.nextv(100, 0)).toHaveLength(1);
     expect(iterator.nextv(1000)).toHaveLength(54);

@@ -119,7 +119,7 @@ export class StorageEngine extends StoreReads {
       memtableBytes: options.memtableBytes,
       logged: async () => {
         await this.#writer.waiting();
-        // The writer of a refused write learns of it.
+        // A refused write is reported to its own caller, so its error is ignored here.
         await this.#commits.barrier().catch(() => undefined);
       },
     });

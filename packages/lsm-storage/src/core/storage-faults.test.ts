@@ -1,6 +1,6 @@
 /**
- * A disk that fails at its first call, its second, its third, and so on: whatever fails, nothing acknowledged is lost,
- * nothing that was refused shows, reads go on, and what can go on by itself does.
+ * Makes the disk fail at its first call, then its second, and so on. No acknowledged write may be lost, no refused
+ * write may be visible, reads must keep working, and the engine must recover by itself where it can.
  */
 
 import { describe, expect, it } from 'vitest';
@@ -26,19 +26,19 @@ const OPTIONS: StorageOptions = {
   garbageRatio: 0.3,
 };
 const WRITES = 70;
-/** From one call that fails to the next: 1 in the long run, which leaves none out. */
+/** The step between the disk calls at which a failure is injected. A soak run tries every call. */
 const STEP = soak.on ? 1 : 17;
 
 type Contents = ReadonlyMap<string, string>;
 
-/** A store on a disk that fails, and what was acknowledged. */
+/** A store on a failing disk, with a model of its acknowledged contents. */
 class FaultyStore {
   readonly disk: CrashableFileSystem = new CrashableFileSystem();
   readonly clock: ManualClock = new ManualClock();
   readonly fault: Fault;
   readonly engine: StorageEngine;
   acknowledged: Contents = new Map();
-  /** What would be there if the last write that was refused had come through. */
+  /** The contents if the last refused write had been applied. */
   perhaps: Contents = this.acknowledged;
   #written = 0;
 
@@ -57,7 +57,7 @@ class FaultyStore {
     return new FaultyStore(disk, clock, fault, engine);
   }
 
-  /** The next write of a fixed script; the code of what it fails with. */
+  /** Makes the next write of a fixed script. Returns its error code, or `undefined` on success. */
   async write(): Promise<unknown> {
     const i = this.#written++;
     const key = `key${(i * 7) % 23}`;
@@ -84,7 +84,7 @@ class FaultyStore {
     expect(contentsOf(this.engine)).toEqual(this.acknowledged);
   }
 
-  /** What a new opening finds on the disk as it is now, which fails no more. */
+  /** Opens a copy of the disk without faults, and returns its contents. */
   async found(): Promise<Contents> {
     const engine = await openOn(this.disk.clone(), OPTIONS);
     const contents = contentsOf(engine);
@@ -96,7 +96,7 @@ class FaultyStore {
 const takesSpace = (call: FaultyCall): boolean => call === 'write' || call === 'create';
 
 describe('a full disk', { timeout: soak.timeout }, () => {
-  it('at whatever call: refuses writes, loses nothing, and goes on by itself once there is space', {
+  it('at any disk call: writes are refused, no data is lost, and the engine resumes once there is space', {
     tags: 'thorough',
   }, async () => {
     let from = 1;
@@ -110,7 +110,7 @@ describe('a full disk', { timeout: soak.timeout }, () => {
         if (code !== undefined && ++refused === 3) {
           expect(await store.found(), `call ${from}: a crash while the disk is full`).toEqual(store.acknowledged);
           store.fault.lift();
-          // The next attempt to flush comes by itself, after a while.
+          // The engine retries the flush by itself after a delay.
           store.clock.advance(1000);
           await store.clock.until(store.engine.settled().catch(() => undefined));
         }
@@ -141,7 +141,7 @@ describe('a full disk', { timeout: soak.timeout }, () => {
     ['a segment is begun', (call, path) => call === 'create' && path.endsWith('.log')],
   ])('while %s: writes are refused only when memory is full, and resume', async (_, picks) => {
     const store = await FaultyStore.open({ code: 'DISK_FULL', picks, from: 1, count: Infinity });
-    // With the first write the manifest learns of the opening.
+    // The first write records the opening in the manifest.
     store.fault.lift();
     await store.write();
     store.fault.begin();
@@ -161,37 +161,40 @@ describe('a full disk', { timeout: soak.timeout }, () => {
   });
 });
 
-describe('a process that has no descriptor left', () => {
-  it.each(['.run', '.values'])('for a %s file flushes again, and leaves nothing of the first one', async (kind) => {
-    const disk = new CrashableFileSystem();
-    const clock = new ManualClock();
-    let refused = 0;
-    let open = 0;
-    disk.observe(({ operation, path }) => {
-      if (operation === 'open' && path.endsWith(kind) && refused === 0) {
-        refused++;
-        throw new StorageError('TOO_MANY_FILES', `opening ${path}: EMFILE`);
-      }
-      if (operation === 'open' || operation === 'create') open++;
-      if (operation === 'close') open--;
-      return undefined;
-    });
-    const engine = await openOn(disk, OPTIONS, { clock });
-    await clock.until(engine.put(bytes('key'), bytes('value '.repeat(50))));
-    expect(await codeOf(() => clock.until(engine.flush()))).toBe('TOO_MANY_FILES');
-    await clock.until(engine.flush());
-    await clock.until(engine.delete(bytes('key')));
-    await clock.until(engine.compact());
-    await clock.until(engine.close());
-    expect([refused, open]).toEqual([1, 0]);
-    expect((await disk.list('')).filter((name) => /\.(run|values)$/.test(name))).toEqual([]);
-    const again = await openOn(disk, OPTIONS);
-    expect(contentsOf(again)).toEqual(new Map());
-    await again.close();
-  });
+describe('a process that is out of file descriptors', () => {
+  it.each(['.run', '.values'])(
+    'can retry a flush that failed to open a %s file, and leaks no file or descriptor',
+    async (kind) => {
+      const disk = new CrashableFileSystem();
+      const clock = new ManualClock();
+      let refused = 0;
+      let open = 0;
+      disk.observe(({ operation, path }) => {
+        if (operation === 'open' && path.endsWith(kind) && refused === 0) {
+          refused++;
+          throw new StorageError('TOO_MANY_FILES', `opening ${path}: EMFILE`);
+        }
+        if (operation === 'open' || operation === 'create') open++;
+        if (operation === 'close') open--;
+        return undefined;
+      });
+      const engine = await openOn(disk, OPTIONS, { clock });
+      await clock.until(engine.put(bytes('key'), bytes('value '.repeat(50))));
+      expect(await codeOf(() => clock.until(engine.flush()))).toBe('TOO_MANY_FILES');
+      await clock.until(engine.flush());
+      await clock.until(engine.delete(bytes('key')));
+      await clock.until(engine.compact());
+      await clock.until(engine.close());
+      expect([refused, open]).toEqual([1, 0]);
+      expect((await disk.list('')).filter((name) => /\.(run|values)$/.test(name))).toEqual([]);
+      const again = await openOn(disk, OPTIONS);
+      expect(contentsOf(again)).toEqual(new Map());
+      await again.close();
+    },
+  );
 });
 
-describe('a process that has no descriptor left for the manifest', () => {
+describe('a process that is out of file descriptors for the manifest', () => {
   async function written() {
     const disk = new CrashableFileSystem();
     const clock = new ManualClock();
@@ -209,7 +212,7 @@ describe('a process that has no descriptor left for the manifest', () => {
   it.each([
     ['written', false],
     ['opened again', true],
-  ])('in a store that was %s, flushes again: each run has a file, and each file a run', async (_, opensAgain) => {
+  ])('can retry the flush in a store that was %s, and leaves exactly one run file', async (_, opensAgain) => {
     const { disk, clock, engine: first } = await written();
     if (opensAgain) await clock.until(first.close());
     const engine = opensAgain ? await openOn(disk, OPTIONS, { clock }) : first;
@@ -225,7 +228,7 @@ describe('a process that has no descriptor left for the manifest', () => {
     await expectFound(disk);
   });
 
-  it('writes nothing more if a new one has its name, but perhaps not durably', async () => {
+  it('is poisoned if the new manifest was renamed but the directory sync failed', async () => {
     const { disk, clock, engine } = await written();
     let renamed = false;
     disk.observe(({ operation, path }) => {
@@ -241,7 +244,7 @@ describe('a process that has no descriptor left for the manifest', () => {
 });
 
 describe('a write that is refused while an older memtable is being flushed', () => {
-  it.each(['DISK_FULL', 'IO_ERROR'] as const)('with %s: takes nothing with it that was acknowledged', async (code) => {
+  it.each(['DISK_FULL', 'IO_ERROR'] as const)('with %s: causes no loss of acknowledged writes', async (code) => {
     const picks = (call: FaultyCall, path: string): boolean => call === 'write' && path.endsWith('.log');
     const fault = new Fault({ code, picks, from: 1, count: 1 });
     fault.lift();
@@ -268,7 +271,7 @@ describe('a write that is refused while an older memtable is being flushed', () 
 });
 
 describe('a thread that crashes in a flush', () => {
-  it.each([true, false])('is no harm, whether the part of the run can be removed: %s', async (removable) => {
+  it.each([true, false])('loses no data (the partial run can be removed: %s)', async (removable) => {
     const disk = new CrashableFileSystem();
     disk.observe(({ operation, path }) => {
       if (operation === 'remove' && !removable) throw new StorageError('IO_ERROR', `removing ${path}: EIO`);
@@ -297,8 +300,8 @@ describe('a thread that crashes in a flush', () => {
   });
 });
 
-describe('a file that others put under the next name of the store', () => {
-  it('is named, and stays', async () => {
+describe('a foreign file with the name of the next run', () => {
+  it('is named in the error of the flush, and is not changed', async () => {
     const disk = new CrashableFileSystem();
     const engine = await openOn(disk, OPTIONS);
     await engine.put(bytes('key'), bytes('value'));
@@ -310,7 +313,7 @@ describe('a file that others put under the next name of the store', () => {
 });
 
 describe('a poisoned engine', () => {
-  it('flushes nothing more, so that what was logged and refused does not pass for damage', async () => {
+  it('starts no further flush, so that a logged but refused write is not mistaken for damage', async () => {
     let release = (): void => undefined;
     const gate = new Promise<void>((resolve) => (release = resolve));
     const jobs: Jobs = {
@@ -330,7 +333,7 @@ describe('a poisoned engine', () => {
     await engine.put(bytes('c'), bytes('in the log'));
     const acknowledged = contentsOf(engine);
 
-    // A compaction fails while a group is being synced that then is on the disk nevertheless.
+    // A compaction fails during the sync of a group. The group is refused, but reaches the disk anyway.
     syncs.hold();
     const refused = codeOf(() => engine.put(bytes('d'), bytes('refused')));
     const flushed = codeOf(() => engine.flush());
@@ -351,7 +354,7 @@ describe('a poisoned engine', () => {
 describe('a failing disk', { timeout: soak.timeout }, () => {
   const changes = (call: FaultyCall): boolean => call !== 'read';
 
-  it('at whatever call: the write fails or it holds, and an opening finds all that was acknowledged', {
+  it('at any disk call: a write succeeds or fails with POISONED, and reopening finds all acknowledged writes', {
     tags: 'thorough',
   }, async () => {
     let from = 1;
@@ -385,7 +388,9 @@ describe('a failing disk', { timeout: soak.timeout }, () => {
     expect(poisoned).toBeGreaterThan(from / STEP / 2);
   });
 
-  it('in reading: the read fails and says where, or holds; the next one is right', { tags: 'thorough' }, async () => {
+  it('during a read: the read succeeds or fails with IO_ERROR, and later reads are correct', {
+    tags: 'thorough',
+  }, async () => {
     let from = 1;
     for (; from < 60; from++) {
       const picks = (call: FaultyCall, path: string): boolean => call === 'read' && !path.endsWith('.log');

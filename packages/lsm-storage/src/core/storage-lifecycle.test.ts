@@ -14,7 +14,7 @@ async function fill(engine: StorageEngine, prefix: string, count: number): Promi
   for (let i = 0; i < count; i++) await engine.put(bytes(`${prefix}${i}`), bytes(`value ${i}`));
 }
 
-/** Jobs of which flushes wait until the test lets them go. */
+/** A job runner whose flushes wait until the test releases them. */
 class HeldFlushes implements Jobs {
   release: () => void = () => undefined;
   #gate: Promise<void> = Promise.resolve();
@@ -29,12 +29,12 @@ class HeldFlushes implements Jobs {
   }
 
   async stop(): Promise<void> {
-    // There is nothing that would go on by itself.
+    // This runner has no resources to release.
   }
 }
 
 describe('opening and closing', () => {
-  it('keeps everything over a reopening, and says how the log ended', async () => {
+  it('keeps all data across a reopen, and reports a clean shutdown', async () => {
     const disk = new CrashableFileSystem();
     const engine = await openOn(disk, SMALL);
     expect(engine.recovery).toMatchObject({ cleanShutdown: true, segments: 0, entriesReplayed: 0 });
@@ -48,7 +48,7 @@ describe('opening and closing', () => {
     await again.close();
   });
 
-  it('finishes what was accepted before close, and refuses everything after', async () => {
+  it('close() finishes the accepted writes, and later calls fail with CLOSED', async () => {
     const disk = new CrashableFileSystem();
     const engine = await openOn(disk, SMALL);
     const writes = Array.from({ length: 100 }, (_, i) => engine.put(bytes(`k${i}`), bytes('v')));
@@ -66,7 +66,7 @@ describe('opening and closing', () => {
     await again.close();
   });
 
-  it('lets one engine in at a time, and lets go when opening fails', async () => {
+  it('allows only one engine at a time, and a failed open leaves no lock behind', async () => {
     const disk = new CrashableFileSystem();
     const engine = await openOn(disk);
     expect(await codeOf(() => openOn(disk))).toBe('LOCKED');
@@ -102,27 +102,27 @@ describe('opening and closing', () => {
   });
 });
 
-describe('ranges that lie over each other', () => {
+describe('overlapping range deletions', () => {
   const LIMIT = 512 * 1024;
-  /** What is deleted up to a cursor again and again: each call lies over all before it. */
+  /** The ends of repeated deletions up to a moving cursor. Each range covers all earlier ones. */
   const ends = Array.from({ length: 2000 }, (_, i) => bytes(`cursor ${String(i).padStart(6, '0')}`));
   const NONE = bytes('');
 
-  it('are counted as what they take, and flushed in time', async () => {
+  it('count their real memory towards memtableBytes, and are flushed in time', async () => {
     const engine = await openOn(new CrashableFileSystem(), { memtableBytes: LIMIT });
     let most = 0;
     for (const end of ends) {
       await engine.deleteRange(NONE, end);
       most = Math.max(most, engine.stats().memtableBytes);
     }
-    // A cell for each range over each stretch between two ends comes to 64 MB.
+    // Without flushes, one cell for each range and each fragment that it covers would take 64 MB.
     expect(most).toBeGreaterThan(LIMIT / 2);
     expect(most).toBeLessThan(4 * LIMIT);
     expect(engine.stats().flushes).toBeGreaterThan(5);
     await engine.close();
   });
 
-  it('are split over groups and memtables when they come at once', async () => {
+  it('are split across groups and memtables when they are issued in one burst', async () => {
     const engine = await openOn(new CrashableFileSystem(), { memtableBytes: LIMIT });
     await engine.put(bytes('cursor 000500'), NONE);
     const writes = ends.map((end) => engine.deleteRange(NONE, end));
@@ -152,7 +152,7 @@ describe('back-pressure', () => {
     await engine.close();
   });
 
-  it('lets a bulk load wait for flushes, while other writes go on', async () => {
+  it('flushBacklog() lets a bulk load wait for flushes while other writes continue', async () => {
     const jobs = new HeldFlushes();
     const engine = await openOn(new CrashableFileSystem(), SMALL, { jobs });
     jobs.hold();
@@ -168,7 +168,7 @@ describe('back-pressure', () => {
     await engine.close();
   });
 
-  it('slows writers down while compactions are behind, and lets them go on when they are not', async () => {
+  it('slows writes down while compactions are behind', async () => {
     const clock = new ManualClock();
     const options = { ...SMALL, slowdownRuns: 1, scaling: 2, compactionBytesPerSecond: 1000 };
     const engine = await openOn(new CrashableFileSystem(), options, { clock });
@@ -183,7 +183,7 @@ describe('back-pressure', () => {
   });
 });
 
-describe('poison', () => {
+describe('poisoning', () => {
   /** Fails the calls that the test picks. */
   function failing(disk: CrashableFileSystem, pick: (call: DiskCall) => boolean): void {
     disk.observe((call) => {
@@ -232,7 +232,7 @@ describe('poison', () => {
     ['the sync of a flushed run', (call) => call.operation === 'sync' && call.path.endsWith('.run')],
     ['the write of a flushed run', (call) => call.operation === 'write' && call.path.endsWith('.run')],
     ['the commit to the manifest', (call) => call.operation === 'sync' && call.path.includes('manifest')],
-  ])('after %s failed: the writes it was for are still there', async (_, pick) => {
+  ])('after %s failed: the engine is poisoned, and the unflushed writes survive', async (_, pick) => {
     const disk = new CrashableFileSystem();
     const engine = await openOn(disk, SMALL);
     await engine.put(bytes('before'), bytes('v'));
@@ -260,7 +260,7 @@ describe('poison', () => {
   it.each([
     [1, undefined],
     [2, 'POISONED'],
-  ])('comes from a flush only if its run cannot be read back twice: %i failed, %s', async (times, code) => {
+  ])('follows a flush only if its run cannot be read back twice (failed reads: %i, error: %s)', async (times, code) => {
     const disk = new CrashableFileSystem();
     const engine = await openOn(disk, SMALL);
     await fill(engine, 'a', 3);
@@ -280,7 +280,7 @@ describe('poison', () => {
   it.each([
     ['written', 'create'],
     ['read back', 'open'],
-  ])('does not come from a compaction whose run cannot be %s: the next flush has it tried again', async (_, picked) => {
+  ])('does not follow a compaction whose run cannot be %s, and the next flush triggers a retry', async (_, picked) => {
     const disk = new CrashableFileSystem();
     const engine = await openOn(disk, { ...SMALL, scaling: 0 });
     await fill(engine, 'a', 3);
@@ -306,7 +306,7 @@ describe('poison', () => {
 });
 
 describe('durability', () => {
-  it('periodic: acknowledges at once, syncs after a while, and what comes meanwhile with it', async () => {
+  it('periodic: acknowledges at once, and syncs all writes of an interval together', async () => {
     const disk = new CrashableFileSystem();
     const clock = new ManualClock();
     const engine = await openOn(disk, { durability: 'periodic', syncEveryMs: 100 }, { clock });
@@ -325,7 +325,7 @@ describe('durability', () => {
     await engine.close();
   });
 
-  it('periodic: a segment whose sync is under way is not closed under it', async () => {
+  it('periodic: does not close a segment during its sync', async () => {
     const clock = new ManualClock();
     const syncs = new HeldSyncs();
     const options = { ...SMALL, durability: 'periodic', syncEveryMs: 100 } as const;
@@ -349,25 +349,28 @@ describe('durability', () => {
     await clock.until(engine.close());
   });
 
-  it.each(['periodic', 'none'] as const)('%s: a sync that fails poisons, a full disk included', async (durability) => {
-    const disk = new CrashableFileSystem();
-    const clock = new ManualClock();
-    const engine = await openOn(disk, { ...SMALL, durability, syncEveryMs: 100 }, { clock });
-    await engine.put(bytes('a'), bytes('v'));
-    disk.observe((call) => {
-      if (call.operation === 'sync' && call.path.endsWith('.log')) throw new StorageError('DISK_FULL', 'ENOSPC');
-      return undefined;
-    });
-    await engine.flush();
-    // The next memtable's first group seals the segment that was never synced.
-    expect(await codeOf(() => clock.until(engine.put(bytes('b'), bytes('v'))))).toBe('POISONED');
-    expect(contentsOf(engine).size).toBe(1);
-    await engine.close();
-  });
+  it.each(['periodic', 'none'] as const)(
+    '%s: a failed sync poisons the engine, even on a full disk',
+    async (durability) => {
+      const disk = new CrashableFileSystem();
+      const clock = new ManualClock();
+      const engine = await openOn(disk, { ...SMALL, durability, syncEveryMs: 100 }, { clock });
+      await engine.put(bytes('a'), bytes('v'));
+      disk.observe((call) => {
+        if (call.operation === 'sync' && call.path.endsWith('.log')) throw new StorageError('DISK_FULL', 'ENOSPC');
+        return undefined;
+      });
+      await engine.flush();
+      // The next memtable's first group seals the segment that was never synced.
+      expect(await codeOf(() => clock.until(engine.put(bytes('b'), bytes('v'))))).toBe('POISONED');
+      expect(contentsOf(engine).size).toBe(1);
+      await engine.close();
+    },
+  );
 });
 
-describe('closing in the midst', () => {
-  it('of a flush that was called for refuses it, or finishes it, but writes no file afterwards', async () => {
+describe('close() during other work', () => {
+  it('cancels or finishes a running flush() or compact(), and makes no disk call afterwards', async () => {
     for (const call of ['flush', 'compact'] as const) {
       const disk = new CrashableFileSystem();
       const engine = await openOn(disk, SMALL);
@@ -387,7 +390,7 @@ describe('closing in the midst', () => {
     }
   });
 
-  it('closes every file, those that only a snapshot still reads too', async () => {
+  it('closes every file, including files that only a snapshot still uses', async () => {
     const disk = new CrashableFileSystem();
     const open = new Map<string, number>();
     const engine = await openOn(disk, { ...SMALL, separateBytes: 4 });
@@ -410,7 +413,7 @@ describe('closing in the midst', () => {
   });
 });
 
-it('closes without a wait for space when the flush under way finds none', async () => {
+it('close() does not wait for space if the running flush finds the disk full', async () => {
   const [disk, clock, jobs] = [new CrashableFileSystem(), new ManualClock(), new HeldFlushes()];
   const engine = await openOn(disk, SMALL, { clock, jobs });
   jobs.hold();
@@ -426,8 +429,8 @@ it('closes without a wait for space when the flush under way finds none', async 
   expect(await isSettled(closed)).toBe(true);
 });
 
-describe('space', () => {
-  it('is given back: old segments and merged runs go away', async () => {
+describe('disk space', () => {
+  it('is reclaimed: old segments and merged runs are removed', async () => {
     const disk = new CrashableFileSystem();
     const engine = await openOn(disk, { ...SMALL, scaling: 0 });
     for (let round = 0; round < 30; round++) {
@@ -442,7 +445,7 @@ describe('space', () => {
     await engine.close();
   });
 
-  it('holds no tombstone once everything is merged', async () => {
+  it('holds no tombstone after a full compaction', async () => {
     const disk = new CrashableFileSystem();
     const engine = await openOn(disk);
     await fill(engine, 'k', 20);

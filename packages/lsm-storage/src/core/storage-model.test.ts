@@ -1,7 +1,7 @@
 /**
- * The engine against a sorted map with its history: whatever mix of writes, reads, snapshots, iterators, flushes,
- * compactions, reopenings and power losses it is given, it answers as the map does. Options are drawn as well, down to
- * sizes at which every block, group and tier is tiny.
+ * Compares the engine with a model, a sorted map with its history. They must agree under any mix of writes, reads,
+ * snapshots, iterators, flushes, compactions, reopenings and power losses. The options are random too, down to tiny
+ * blocks, groups and tiers.
  */
 
 import fc from 'fast-check';
@@ -18,8 +18,8 @@ import { noCodec } from './ports/codec.ts';
 
 const codec = fc.constantFrom(noCodec, new ZstdCodec());
 
-describe('the engine and a sorted map with its history', () => {
-  it('cannot be told apart', { timeout: soak.timeout }, async () => {
+describe('the engine compared with a sorted-map model', () => {
+  it('gives the same answers for any sequence of operations', { timeout: soak.timeout }, async () => {
     const steps = fc.array(modelStep, { maxLength: 120, size: 'max' });
     await fc.assert(
       fc.asyncProperty(steps, modelOptions, codec, async (drawn, options, used) => {
@@ -29,7 +29,7 @@ describe('the engine and a sorted map with its history', () => {
     );
   });
 
-  it('show one moment after the other while writes are under way, none half', { timeout: soak.timeout }, async () => {
+  it('shows only whole batches, in order, while writes are in flight', { timeout: soak.timeout }, async () => {
     const bursts = fc.array(fc.array(fc.array(modelWrite, { maxLength: 4 }), { maxLength: 20 }), { maxLength: 6 });
     await fc.assert(
       fc.asyncProperty(bursts, modelOptions, async (drawn, options) => {

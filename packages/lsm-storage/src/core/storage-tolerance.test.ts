@@ -1,4 +1,4 @@
-/** What fails without putting anything at risk must not end the writing. */
+/** A failure that puts no data at risk must not stop writes. */
 
 import { describe, expect, it } from 'vitest';
 import { CrashableFileSystem } from '../contract/index.ts';
@@ -21,7 +21,7 @@ function segmentsOf(disk: CrashableFileSystem): Promise<string[]> {
 }
 
 describe('an engine', () => {
-  it('flushes what is in memory when its log cannot be read', async () => {
+  it('flushes from the memtable when its log cannot be read', async () => {
     const disk = new CrashableFileSystem();
     const unreadable = (inner: FileSystem): FileSystem => {
       return wrapFileSystem(inner, ({ path }) => (path.endsWith('.log') ? { read: async () => failed() } : {}));
@@ -37,7 +37,7 @@ describe('an engine', () => {
     await again.close();
   });
 
-  it('goes on with a segment that cannot be removed, and removes it when it can', async () => {
+  it('keeps working if a segment cannot be removed, and removes it later', async () => {
     const disk = new CrashableFileSystem();
     let stuck = true;
     const sticky = (inner: FileSystem): FileSystem => {
@@ -57,7 +57,7 @@ describe('an engine', () => {
     await engine.close();
   });
 
-  it('removes such a segment also where the disk is too full for a flush', async () => {
+  it('retries a failed removal of a segment when the disk is too full for a flush', async () => {
     const disk = new CrashableFileSystem();
     const engine = await openOn(disk);
     disk.observe(({ operation, path }) => (operation === 'remove' && path.endsWith('.log') ? failed() : undefined));

@@ -13,8 +13,8 @@ const field = fc.oneof(
   fc.record({ kind: fc.constant('varint' as const), value: fc.maxSafeNat() }),
 );
 
-describe('byte writer and reader', () => {
-  it('read back whatever was written', () => {
+describe('ByteWriter and ByteReader', () => {
+  it('round-trip any sequence of integers and byte strings', () => {
     fc.assert(
       fc.property(fc.array(fc.tuple(field, fc.uint8Array({ maxLength: 300 }))), (fields) => {
         const writer = new ByteWriter(1);
@@ -34,7 +34,7 @@ describe('byte writer and reader', () => {
   });
 
   it.each([0, 1, 127, 128, 16_383, 16_384, 2 ** 31, 2 ** 32, 2 ** 49, Number.MAX_SAFE_INTEGER])(
-    'writes %d as a varint of seven bits a byte',
+    'encode %d as a varint with seven bits in each byte',
     (value) => {
       const writer = new ByteWriter();
       writer.varint(value);
@@ -43,7 +43,7 @@ describe('byte writer and reader', () => {
     },
   );
 
-  it('name the place of bytes that end too early or say impossible numbers', () => {
+  it('report the file and offset of truncated input and of out-of-range numbers', () => {
     const faults: (() => unknown)[] = [
       () => new ByteReader(new Uint8Array(3), place).u32(),
       () => new ByteReader(new Uint8Array(3), place).bytes(4),

@@ -13,8 +13,8 @@ import {
 
 const key = fc.uint8Array({ maxLength: 12 });
 
-describe('bytes', () => {
-  it('compare as Buffer.compare does, also within a range', () => {
+describe('byte string helpers', () => {
+  it('compareBytes and compareRange order bytes as Buffer.compare does', () => {
     fc.assert(
       fc.property(key, key, fc.nat(5), (left, right, before) => {
         const expected = Buffer.compare(left, right);
@@ -25,7 +25,7 @@ describe('bytes', () => {
     );
   });
 
-  it('have names that are equal and ordered as they are', () => {
+  it('nameOf returns strings that sort in the same order as the bytes', () => {
     fc.assert(
       fc.property(key, key, (left, right) => {
         const order = nameOf(left) < nameOf(right) ? -1 : nameOf(left) > nameOf(right) ? 1 : 0;
@@ -34,18 +34,18 @@ describe('bytes', () => {
     );
   });
 
-  it('have names at any length', () => {
+  it('nameOf converts a key of 65,535 bytes', () => {
     const long = Uint8Array.from({ length: 65_535 }, (_, i) => i % 256);
     expect(nameOf(long)).toBe(Buffer.from(long).toString('latin1'));
   });
 
-  it('share a prefix up to the first difference', () => {
+  it('sharedPrefixLength counts the bytes before the first difference', () => {
     expect(sharedPrefixLength(Uint8Array.of(1, 2, 3), Uint8Array.of(1, 2, 4))).toBe(2);
     expect(sharedPrefixLength(Uint8Array.of(1, 2), Uint8Array.of(1, 2, 4))).toBe(2);
     expect(sharedPrefixLength(new Uint8Array(0), Uint8Array.of(1))).toBe(0);
   });
 
-  it('are copied to memory of their own, also out of a Buffer, whose slice shares', () => {
+  it('copyBytes returns an independent Uint8Array, even for a Buffer', () => {
     const buffer = Buffer.from([1, 2, 3]);
     const copy = copyBytes(buffer);
     buffer[0] = 9;
@@ -53,7 +53,7 @@ describe('bytes', () => {
     expect(copy.constructor).toBe(Uint8Array);
   });
 
-  it('are copied whole or in part, however long', () => {
+  it('ownedCopy and copyRange copy short and long ranges into separate memory', () => {
     const bytes = Uint8Array.from({ length: 1000 }, (_, i) => i);
     for (const length of [0, 128, 129, 997]) {
       for (const copy of [ownedCopy(bytes, 3, 3 + length), copyRange(bytes, 3, 3 + length)]) {

@@ -39,7 +39,7 @@ export function checkArray(name: string, given: unknown): void {
   if (!Array.isArray(given)) throw wrongType(name, 'an array', given);
 }
 
-/** Also converts a BigInt, a date, and the text of a number. */
+/** Accepts a number, and converts a BigInt, a date or a numeric string. Throws `INVALID_ARGUMENT` for anything else. */
 export function checkedNumber(name: string, given: unknown): number {
   const isNumeric = typeof given === 'number' || ['string', 'bigint', 'Date'].includes(nameOf(given));
   const number = isNumeric ? Number(given) : NaN;

@@ -16,7 +16,7 @@ describe('crc32', () => {
     );
   });
 
-  it('continues where a part left off', () => {
+  it('continues a checksum when seeded with the CRC of the preceding bytes', () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 50 }), fc.uint8Array({ maxLength: 50 }), (first, second) => {
         expect(crc32(second, crc32(first))).toBe(crc32(Uint8Array.from([...first, ...second])));
@@ -26,7 +26,7 @@ describe('crc32', () => {
 });
 
 describe('checksumAt', () => {
-  it('tells the same bytes apart in another file and at another position', () => {
+  it('gives the same bytes a different checksum in another file or at another position', () => {
     const bytes = Uint8Array.of(1, 2, 3);
     const places = [checksumAt(1, 2, bytes), checksumAt(2, 1, bytes), checksumAt(1, 3, bytes), checksumAt(2, 2, bytes)];
     expect(new Set(places).size).toBe(4);
@@ -40,7 +40,7 @@ describe('checksumAt', () => {
     expect(checksumAt(2 ** 40 + 5, 2 ** 33 + 7, bytes)).toBe(zlibCrc32(Buffer.concat([place, bytes])));
   });
 
-  it('is also that of all but the first four bytes, which stay as they are', () => {
+  it('equals checksumAfterFirstWord for the bytes after the first four, which leaves its input unchanged', () => {
     fc.assert(
       fc.property(fc.uint8Array({ minLength: 4, maxLength: 200 }), fc.maxSafeNat(), (bytes, position) => {
         const before = bytes.slice();

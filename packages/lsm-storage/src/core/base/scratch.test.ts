@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { Scratch } from './scratch.ts';
 
-it('is the same memory each time, from any of its bytes on, until more is needed', () => {
+it('Scratch.of returns views of one buffer, at any offset, and grows the buffer on demand', () => {
   const scratch = new Scratch();
   const whole = scratch.of(100);
   whole[30] = 7;

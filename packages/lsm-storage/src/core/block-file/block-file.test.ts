@@ -21,7 +21,7 @@ interface Written {
   readonly recorded: RecordedFile;
 }
 
-/** Blocks of these sizes, each filled with its number. */
+/** Writes a file with blocks of these sizes. Each block is filled with its index. */
 async function write(sizes: readonly number[], disk = new CrashableFileSystem(), codec = noCodec): Promise<Written> {
   const writer = new BlockFileWriter(disk, NAME, codec);
   const pointers: BlockPointer[] = [];
@@ -43,7 +43,7 @@ describe('block file', () => {
   it.each([
     ['none', noCodec],
     ['zstd', new ZstdCodec()],
-  ])('gives back its blocks and the numbers of its footer, compressed with %s', async (_, codec) => {
+  ])('reads back its blocks and footer numbers with the codec %s', async (_, codec) => {
     const { disk, pointers, recorded } = await write([10, 100_000, 0, 700_000, 5000], undefined, codec);
     const file = await BlockFile.open(disk, NAME, recorded);
     expect(file.footer).toEqual([7, 2 ** 53 - 1]);
@@ -57,7 +57,7 @@ describe('block file', () => {
     await file.close();
   });
 
-  it('is walked over gaps without reading them', async () => {
+  it('BlockWalk skips gaps without reading their bytes', async () => {
     const { disk, pointers, recorded } = await write([10, 100_000, 20, 30, 700_000, 5000]);
     const edges = [...pointers.map(({ position }) => position), disk.contents('file').length - FOOTER_BYTES];
     for (const skipped of [[0], [1], [1, 2], [1, 3], [5], [4, 5], [0, 1, 2, 3, 4, 5]]) {
@@ -75,7 +75,7 @@ describe('block file', () => {
     }
   });
 
-  it('is not walked into a gap that does not begin where a block ends', async () => {
+  it('BlockWalk reports corruption if a gap does not start at a block boundary', async () => {
     const { disk, pointers, recorded } = await write([10, 20, 30]);
     const file = await BlockFile.open(disk, NAME, recorded);
     const gaps = [{ from: pointers[1]!.position - 1, to: pointers[2]!.position }];
@@ -83,7 +83,7 @@ describe('block file', () => {
     await file.close();
   });
 
-  it('is read without header and footer, where they are known', async () => {
+  it('openDamaged reads the blocks of a file whose header and footer are destroyed', async () => {
     const { disk, pointers, recorded } = await write([10, 20, 30]);
     const contents = disk.contents('file');
     disk.place('file', contents.fill(0, 0, 24).fill(0, contents.length - FOOTER_BYTES));
@@ -98,7 +98,7 @@ describe('block file', () => {
     expect(await codeOf(() => BlockFile.openDamaged(disk, NAME, known))).toBe('CORRUPTION');
   });
 
-  it('moves a block to another file as it is stored', async () => {
+  it('appendStored copies a block to another file without recompressing it', async () => {
     const zstd = new ZstdCodec();
     const { disk, pointers } = await write([5000], undefined, zstd);
     const source = await BlockFile.open(disk, NAME);
@@ -112,7 +112,7 @@ describe('block file', () => {
     expect(openBlock(block, zstd, PLACE)).toEqual(new Uint8Array(5000));
   });
 
-  it('is created by its first write, and removed when it is given up', async () => {
+  it('BlockFileWriter creates the file on its first write, and abandon() removes the file', async () => {
     const disk = new CrashableFileSystem();
     const writer = new BlockFileWriter(disk, NAME, noCodec);
     writer.append('value', new Uint8Array(100));
@@ -129,7 +129,7 @@ describe('block file', () => {
     expect(await disk.list('')).toEqual([]);
   });
 
-  it('shows every changed bit when it is opened and walked', async () => {
+  it('opening and walking a file detects every single-bit flip', async () => {
     const { disk, recorded } = await write([10, 30]);
     const original = disk.contents('file');
     for (let bit = 0; bit < original.length * 8; bit++) {
@@ -141,7 +141,7 @@ describe('block file', () => {
     }
   });
 
-  it('is refused if its length has changed', async () => {
+  it('open() rejects a truncated or extended file', async () => {
     const { disk, recorded } = await write([10, 30]);
     const original = disk.contents('file');
     for (let length = 0; length < original.length; length++) {
@@ -153,7 +153,7 @@ describe('block file', () => {
     expect(await codeOf(() => BlockFile.open(disk, NAME))).toBe('CORRUPTION');
   });
 
-  it('of another time, number or kind, or one that is missing, is refused', async () => {
+  it('open() rejects a missing file, and a wrong footer checksum, file number or kind', async () => {
     const { disk, recorded } = await write([10]);
     const other = { ...recorded, footerChecksum: recorded.footerChecksum ^ 1 };
     await expect(BlockFile.open(disk, NAME, other)).rejects.toThrow('not the file that the manifest recorded');
@@ -162,7 +162,7 @@ describe('block file', () => {
     await expect(BlockFile.open(disk, { ...NAME, path: 'none' })).rejects.toThrow('it is missing');
   });
 
-  it('refuses a pointer that leads outside it or to another kind of block', async () => {
+  it('read() rejects a pointer with a wrong position or length, or to a block of another kind', async () => {
     const { disk, pointers, recorded } = await write([10, 20]);
     const file = await BlockFile.open(disk, NAME, recorded);
     const [first] = pointers;

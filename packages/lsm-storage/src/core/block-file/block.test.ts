@@ -28,7 +28,7 @@ function check(block: Uint8Array, position = 40, file = 7, storedLength = block.
 }
 
 describe('block', () => {
-  it('gives back the raw bytes and the kind, compressed or not', () => {
+  it('round-trips its raw bytes and its kind, with or without compression', () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 3000 }), fc.boolean(), fc.boolean(), (raw, repeated, compress) => {
         const content = repeated ? new Uint8Array(2000).fill(raw.length) : raw;
@@ -41,13 +41,13 @@ describe('block', () => {
     );
   });
 
-  it('is kept raw unless compressing saves an eighth', () => {
+  it('is stored uncompressed unless compression saves an eighth', () => {
     const saving = (bytes: number): Codec => ({ ...noCodec, id: 9, compress: (raw) => raw.subarray(bytes) });
     expect(storedBytes(new Uint8Array(800), saving(100)).codec).toBe(9);
     expect(storedBytes(new Uint8Array(800), saving(99)).codec).toBe(0);
   });
 
-  it('shows every changed bit, and another place or file', () => {
+  it('checkBlock detects every single-bit flip, a wrong position or file number, and truncation', () => {
     const block = encode('entries', new TextEncoder().encode('abcabcabcabcabc'), 7, 40, noCodec);
     check(block);
     for (let bit = 0; bit < block.length * 8; bit++) {
@@ -60,7 +60,7 @@ describe('block', () => {
     expect(() => check(block.subarray(0, -1), 40, 7, block.length - 16)).toThrow('the file ends within a block');
   });
 
-  it('has stored bytes that are sealed anew for another place, without being opened', () => {
+  it('can get a header for another file and position without being decompressed', () => {
     const raw = new Uint8Array(5000).fill(3);
     const stored = storedBytesOf(encode('value', raw, 7, 40, zstd));
     const moved = Uint8Array.from([...blockHeader('value', stored, raw.length, 8, 99), ...stored.bytes]);
@@ -68,12 +68,12 @@ describe('block', () => {
     expect(Buffer.compare(openBlock(moved, zstd, place), raw)).toBe(0);
   });
 
-  it('of an unknown codec is refused by name', async () => {
+  it('openBlock throws UNSUPPORTED_FORMAT for an unknown codec', async () => {
     const block = encode('value', new Uint8Array(5000), 1, 0, zstd);
     expect(await codeOf(() => openBlock(block, noCodec, place))).toBe('UNSUPPORTED_FORMAT');
   });
 
-  it('that does not decompress to its length is damage', () => {
+  it('openBlock reports corruption if decompression fails or yields the wrong length', () => {
     const block = encode('value', new Uint8Array(5000), 1, 0, zstd);
     const throwing: Codec = {
       ...noCodec,
@@ -87,7 +87,7 @@ describe('block', () => {
     expect(() => openBlock(block, short, place)).toThrow(CorruptionError);
   });
 
-  it('that claims more than any block holds is refused before memory is asked for', () => {
+  it('checkBlock rejects a declared raw length above MAX_RAW_BYTES', () => {
     const stored = { bytes: new Uint8Array(100), codec: 1 };
     const claiming = (length: number): Uint8Array => {
       return Uint8Array.from([...blockHeader('value', stored, length, 7, 40), ...stored.bytes]);

@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { seededRandom } from '../../contract/random.ts';
 import { BlockCache, type CacheSpace, type Note, SLOT_BYTES } from './block-cache.ts';
 
-/** Capacity for so many items of one byte. */
+/** The capacity that fits this many one-byte items. */
 const room = (items: number): number => items * (1 + SLOT_BYTES);
 
 type Step =
@@ -19,7 +19,7 @@ const step: fc.Arbitrary<Step> = fc.oneof(
   { weight: 1, arbitrary: fc.record({ type: fc.constant('clear' as const), space }) },
 );
 
-/** Looks for an item, and if it is missing puts it there if the cache wants it; returns whether it was there. */
+/** Looks up an item, and after a miss inserts it if `wants` agrees. Returns true for a hit. */
 type Reader = (at: number) => boolean;
 
 function readerOf(blocks: CacheSpace<number>): Reader {
@@ -45,12 +45,12 @@ const readers = [
 ] as const;
 
 describe('block cache', () => {
-  it('holds what was put until it is evicted or cleared, and never more than its capacity', () => {
+  it('keeps an item until it is evicted or cleared, and never exceeds its capacity', () => {
     fc.assert(
       fc.property(fc.integer({ min: 0, max: 12_000 }), fc.array(step, { maxLength: 200 }), (capacity, steps) => {
         const cache = new BlockCache(capacity);
         const spaces = [0, 1, 2].map(() => cache.space<string>());
-        /** Everything put and not cleared, by place, with its cost. */
+        /** The items that were inserted and not cleared, with their cost, by space and position. */
         const put = new Map<string, { readonly item: string; readonly cost: number }>();
         const lookups = { hits: 0, misses: 0 };
         for (const [number, each] of steps.entries()) {
@@ -99,7 +99,7 @@ describe('block cache', () => {
     expect(cache.evictions).toBe(1);
   });
 
-  it('wants what it has room for, and what was missed before', () => {
+  it('wants() accepts an item if there is room, or if the item was missed before', () => {
     const cache = new BlockCache(room(10));
     const blocks = cache.space<number>();
     for (let at = 0; at < 10; at++) {
@@ -114,7 +114,7 @@ describe('block cache', () => {
     expect(cache.bytes).toBe(0);
   });
 
-  it.each(readers)('%s exchanges few items that are asked for equally often, but those that no longer are', (_, by) => {
+  it.each(readers)('%s, rarely swaps equally popular items, but replaces items that are no longer read', (_, by) => {
     const cache = new BlockCache(room(200));
     const blocks = cache.space<number>();
     const read = by(blocks);
@@ -130,7 +130,7 @@ describe('block cache', () => {
     expect(Array.from({ length: 100 }, (_, i) => blocks.peek(5000 + i))).not.toContain(undefined);
   });
 
-  it('comes to hold what is asked for again and again, also if the notes on it are lost each time', () => {
+  it('admits repeatedly read items even if the reader loses its notes each time', () => {
     const blocks = new BlockCache(room(200)).space<number>();
     const read = (at: number): boolean => readerWithNotes(blocks)(at);
     for (let at = 0; at < 1000; at++) read(at);
@@ -139,7 +139,7 @@ describe('block cache', () => {
     expect(asked.map(read)).toEqual([true, true, true]);
   });
 
-  it('swaps no more items if they turn out larger than announced', () => {
+  it('keeps evictions rare when items are larger than the size passed to wants()', () => {
     const cache = new BlockCache(200 * (600 + SLOT_BYTES) + 600);
     const blocks = cache.space<number>();
     const random = seededRandom(4);
@@ -152,7 +152,7 @@ describe('block cache', () => {
     expect(blocks.wants(1, 400)).toBe(true);
   });
 
-  it('lets what was hit twice outlive any number of items that were not', () => {
+  it('keeps an item with two hits while many unread items pass through', () => {
     const cache = new BlockCache(room(80));
     const blocks = cache.space<string>();
     blocks.put(0, 'asked for', 1);
@@ -168,7 +168,7 @@ describe('block cache', () => {
     expect(blocks.peek(2)).toBeUndefined();
   });
 
-  it('puts an item in place of a noted one, unless it is too large', () => {
+  it('putNoted() replaces the cached item, unless the new item is too large', () => {
     const cache = new BlockCache(room(80));
     const dropped: string[] = [];
     const blocks = cache.space<string>((item) => void dropped.push(item));
@@ -208,7 +208,7 @@ describe('block cache', () => {
     expect(blocks.get(0)).toBe('again');
   });
 
-  it('gives up what is no longer asked for, however often it was', () => {
+  it('evicts formerly popular items that are no longer read', () => {
     const cache = new BlockCache(room(80));
     const blocks = cache.space<string>();
     const use = (from: number): void => {
@@ -222,7 +222,7 @@ describe('block cache', () => {
     for (let at = 910; at < 960; at++) expect(blocks.peek(at)).toBe('in use');
   });
 
-  it('remembers evicted names for a bounded while', () => {
+  it('forgets the name of an evicted item after enough other insertions', () => {
     const cache = new BlockCache(room(80));
     const blocks = cache.space<number>();
     blocks.put(0, 0, 1);
@@ -233,7 +233,7 @@ describe('block cache', () => {
   });
 });
 
-/** The yardstick: evicts what was not asked for the longest. */
+/** An LRU cache, as the baseline for hit ratios. */
 class LeastRecentlyUsed {
   readonly #items: Map<number, true> = new Map();
   readonly #capacity: number;
@@ -250,7 +250,7 @@ class LeastRecentlyUsed {
   }
 }
 
-/** Numbers below `count`, the smaller the likelier, by the weights 1/(i+1)^0.99. */
+/** Draws numbers below `count` from a Zipf distribution: `i` has the weight 1/(i+1)^0.99. */
 function zipf(count: number, random: () => number): () => number {
   const sums: number[] = [];
   for (let i = 0, sum = 0; i < count; i++) sums.push((sum += 1 / (i + 1) ** 0.99));
@@ -290,7 +290,7 @@ function hitRatios(scanEvery: number): { readonly s3fifo: number; readonly lru: 
   return { s3fifo: hits.s3fifo / lookups, lru: hits.lru / lookups };
 }
 
-describe('block cache against least recently used', () => {
+describe('block cache compared with LRU', () => {
   it('has more hits on a skewed workload, and loses less to scans (S3-FIFO, sections 3 and 5)', {
     tags: 'thorough',
   }, () => {
@@ -301,7 +301,7 @@ describe('block cache against least recently used', () => {
     expect(calm.s3fifo - scanned.s3fifo).toBeLessThan((calm.lru - scanned.lru) / 2);
   });
 
-  it.each(readers)('has more hits also where readers %s put only what it wants', (_, by) => {
+  it.each(readers)('has more hits when readers %s insert only the items that the cache wants', (_, by) => {
     const next = zipf(20_000, seededRandom(7));
     const read = by(new BlockCache(room(2000)).space<number>());
     const lru = new LeastRecentlyUsed(2000);
@@ -315,7 +315,7 @@ describe('block cache against least recently used', () => {
   });
 });
 
-it('shrinks by the memory that is set aside, at most by half, and grows again', () => {
+it('BlockCache.setAside shrinks the cache by at most half, and a smaller amount lets it grow again', () => {
   const cache = new BlockCache(room(100));
   const blocks = cache.space<number>();
   let next = 0;

@@ -4,7 +4,7 @@ import { bytes, openOn, turns } from '../../testing/store.ts';
 import { BlockCache } from './block-cache.ts';
 import { BlockMemory } from './block-memory.ts';
 
-describe('memory of blocks', () => {
+describe('BlockMemory', () => {
   it('stays within the size of the cache while compactions replace its files', () => {
     const [cache, random] = [new BlockCache(8 * 1024 * 1024), seededRandom(1)];
     const cached = new Set<Uint8Array>();
@@ -27,7 +27,7 @@ describe('memory of blocks', () => {
     expect(pieces.reduce((sum, { byteLength }) => sum + byteLength, 0) / 2 ** 20).toBeLessThan(8.5);
   });
 
-  it('is large enough, and at most an eighth larger', () => {
+  it('take() returns at least the requested length, and at most an eighth more', () => {
     const memory = new BlockMemory(0);
     for (let length = 512; length <= 65_536; length += 17) {
       const taken = memory.take(length);
@@ -37,7 +37,7 @@ describe('memory of blocks', () => {
     expect(memory.take(65_537).length).toBe(65_537);
   });
 
-  it("is no one else's, though it is cut from one piece", () => {
+  it('take() returns non-overlapping blocks that share a few allocations', () => {
     const memory = new BlockMemory(4 * 1024 * 1024);
     const taken = Array.from({ length: 40 }, () => memory.take(5000));
     for (const [i, bytes] of taken.entries()) bytes.fill(i);
@@ -45,7 +45,7 @@ describe('memory of blocks', () => {
     expect(new Set(taken.map((bytes) => bytes.buffer)).size).toBe(4);
   });
 
-  it('is little more than what is in use, in a small cache with blocks of many sizes', () => {
+  it('allocates at most a fifth more than is in use, in a small cache with many block sizes', () => {
     const memory = new BlockMemory(65_536);
     const used: Uint8Array[] = [];
     for (let i = 0; i < 1000; i++) {
@@ -58,7 +58,7 @@ describe('memory of blocks', () => {
     expect(held).toBeLessThan(1.2 * sum(used.map(({ length }) => length)));
   });
 
-  it('is used again for what is about as long, as much of it as may be kept', () => {
+  it('reuses returned blocks for similar lengths, up to the limit of spare memory', () => {
     const memory = new BlockMemory(2 * 65_536);
     const taken = [60_000, 60_001, 61_000].map((length) => memory.take(length));
     for (const each of taken) memory.give(each);
@@ -67,7 +67,7 @@ describe('memory of blocks', () => {
     expect(new Set(again).size).toBe(3);
   });
 
-  it('is kept of the sizes that are taken, though others that were had filled it', () => {
+  it('frees spare blocks of an unused size to keep blocks of a size in use', () => {
     const memory = new BlockMemory(65_536);
     for (const each of Array.from({ length: 12 }, () => memory.take(10_000))) memory.give(each);
     const taken = memory.take(5000);
@@ -75,7 +75,7 @@ describe('memory of blocks', () => {
     expect(memory.take(5000)).toBe(taken);
   });
 
-  it('is never used again while a reader may look at it', async () => {
+  it('never overwrites a value that the engine has returned to a reader', async () => {
     const random = seededRandom(3);
     const engine = await openOn(new CrashableFileSystem(), { separateBytes: 600, cacheBytes: 64 * 1024 });
     const values = Array.from({ length: 300 }, (_, i) => new Uint8Array(600 + (i % 7) * 200).fill(i));
@@ -98,7 +98,7 @@ describe('memory of blocks', () => {
     await engine.close();
   });
 
-  it('has the entries of a block as long as a scan, a lookup or a decision looks at them', {
+  it('keeps the entries of a block intact while a scan, a lookup or decide() uses them', {
     tags: 'thorough',
   }, async () => {
     const random = seededRandom(5);

@@ -15,7 +15,7 @@
 import { GhostQueue } from './ghost-queue.ts';
 import { Slot, type SlotHome, SlotQueue } from './slot-queue.ts';
 
-/** The small queue gets one of this many parts of the capacity, and the main queue the rest. The paper uses a tenth. */
+/** The small queue gets 1 / PARTS of the capacity, and the main queue the rest. The paper uses a tenth. */
 const PARTS = 8;
 
 /**

@@ -8,7 +8,7 @@ import { StorageError } from '../base/errors.ts';
 import type { StorageEngine } from '../storage-engine.ts';
 import { subdirectory } from './subdirectory.ts';
 
-/** The disk fails at one call of so many. */
+/** The step between the disk calls at which a failure is injected. */
 const EVERY = soak.on ? 1 : 3;
 
 /** Opens a checkpoint as a store of its own. */
@@ -19,7 +19,7 @@ function openCheckpoint(disk: CrashableFileSystem, name: string): Promise<Storag
 }
 
 describe('checkpoint', { timeout: soak.timeout }, () => {
-  it('is a store of its own with all that was acknowledged, whatever the original does later', async () => {
+  it('opens as a separate store with all acknowledged writes, unaffected by later changes to the original', async () => {
     const { disk, engine, contents } = await filledStore();
     const before = new Map(contents);
     const made = await engine.checkpoint('first');
@@ -40,7 +40,7 @@ describe('checkpoint', { timeout: soak.timeout }, () => {
     await again.close();
   });
 
-  it('shares its files, so that it costs no space at first', async () => {
+  it('writes only a log segment and a manifest, and shares all other files', async () => {
     const { disk, engine } = await filledStore();
     const writes: string[] = [];
     disk.observe(({ operation, path }) => {
@@ -55,7 +55,7 @@ describe('checkpoint', { timeout: soak.timeout }, () => {
     await engine.close();
   });
 
-  it('of a store in which there is nothing is one too', async () => {
+  it('of an empty store opens as an empty, writable store', async () => {
     const disk = new CrashableFileSystem();
     const engine = await openOn(disk);
     await engine.checkpoint('empty');
@@ -70,7 +70,9 @@ describe('checkpoint', { timeout: soak.timeout }, () => {
     await again.close();
   });
 
-  it('can be made while writes, flushes and compactions go on, and of a checkpoint', { tags: 'thorough' }, async () => {
+  it('can be created during writes, flushes and compactions, and from another checkpoint', {
+    tags: 'thorough',
+  }, async () => {
     const { disk, engine, contents } = await filledStore({ ...FILLED_OPTIONS, memtableBytes: 4096, scaling: 0 });
     for (let round = 4; round < 12; round++) {
       const before = new Map(contents);
@@ -79,7 +81,7 @@ describe('checkpoint', { timeout: soak.timeout }, () => {
       await making;
       const copy = await openCheckpoint(disk, `round${round}`);
       const found = contentsOf(copy);
-      // A round is one group, so either nothing of it was acknowledged in time for the flush, or all of it.
+      // A round is one group commit, so the checkpoint has either all of its writes or none of them.
       expect([before, contents]).toContainEqual(found);
       expect((await copy.verify()).damage).toEqual([]);
       await copy.checkpoint('again');
@@ -91,7 +93,7 @@ describe('checkpoint', { timeout: soak.timeout }, () => {
     await engine.close();
   });
 
-  it('is of one moment, and holds up no edit while it links its files', async () => {
+  it('stays consistent, and does not block a compaction, while its files are being linked', async () => {
     const { disk, contents } = await closedStore();
     let compacting: Promise<void> | undefined;
     const opened: StorageEngine[] = [];
@@ -175,7 +177,7 @@ describe('checkpoint', { timeout: soak.timeout }, () => {
     expect(await codeOf(() => engine.checkpoint('late'))).toBe('CLOSED');
   });
 
-  it('finds damage, unless it is told not to look, and leaves nothing behind', async () => {
+  it('fails on a corrupt run and leaves no files, but succeeds with verify: false', async () => {
     const { disk } = await closedStore();
     const [run] = await filesOf(disk, '.run');
     damage(disk, run!, 100);
@@ -188,7 +190,7 @@ describe('checkpoint', { timeout: soak.timeout }, () => {
     await engine.close();
   });
 
-  it('that fails at any call leaves nothing behind, and can be made again', { tags: 'thorough' }, async () => {
+  it('leaves no files after a failure of any disk call, and can be retried', { tags: 'thorough' }, async () => {
     for (let failing = 1; ; failing += EVERY) {
       let calls = 0;
       const fail = (path: string): void => {
@@ -217,7 +219,9 @@ describe('checkpoint', { timeout: soak.timeout }, () => {
     }
   });
 
-  it('cut short by a power loss at any call harms nothing, and can be made again', { tags: 'thorough' }, async () => {
+  it('leaves the store intact after a power loss at any disk call, and can be retried', {
+    tags: 'thorough',
+  }, async () => {
     for (let crashAt = 1; ; crashAt += EVERY) {
       const { disk, engine, contents } = await filledStore();
       let calls = 0;
@@ -236,7 +240,7 @@ describe('checkpoint', { timeout: soak.timeout }, () => {
         const again = await openOn(found, FILLED_OPTIONS);
         expect(contentsOf(again)).toEqual(contents);
         const code = await codeOf(() => again.checkpoint('first'));
-        // Its last rename may have reached the disk.
+        // The rename that commits the checkpoint may have reached the disk.
         expect([undefined, 'ALREADY_EXISTS']).toContain(code);
         await again.close();
         const copy = await openCheckpoint(found, 'first');
@@ -247,7 +251,7 @@ describe('checkpoint', { timeout: soak.timeout }, () => {
     }
   });
 
-  it('that a crash cut short takes no space after the next opening', async () => {
+  it('is removed by the next writable open if a crash left it unfinished', async () => {
     const { disk, engine } = await filledStore();
     await engine.checkpoint('whole');
     await engine.close();
@@ -265,7 +269,7 @@ describe('checkpoint', { timeout: soak.timeout }, () => {
     expect(await disk.list('checkpoints')).toEqual(['a-file', 'of-others', 'whole']);
   });
 
-  it('survives a power loss once it is made', async () => {
+  it('survives a power loss once checkpoint() has resolved', async () => {
     const { disk, engine, contents } = await filledStore();
     await engine.checkpoint('first');
     await engine.compact();
@@ -277,7 +281,7 @@ describe('checkpoint', { timeout: soak.timeout }, () => {
     await engine.close();
   });
 
-  it('is given up when the store is closed', async () => {
+  it('fails with CLOSED and leaves no files when the store is closed', async () => {
     const { disk, engine } = await filledStore();
     const making = codeOf(() => engine.checkpoint('first'));
     await engine.close();
@@ -285,7 +289,7 @@ describe('checkpoint', { timeout: soak.timeout }, () => {
     expect(await disk.exists('checkpoints')).toBe(false);
   });
 
-  it('is given up when the store is closed while it is verified', async () => {
+  it('fails with CLOSED and leaves no files when the store is closed during verification', async () => {
     const { disk, engine } = await filledStore();
     await engine.close();
     let verifying: (() => void) | undefined;

@@ -85,13 +85,13 @@ export interface CheckpointsDependencies {
 interface Begun {
   readonly sequence: number;
   readonly files: readonly StoreFile[];
-  /** It is retained, so that the files stay on disk until they are linked. */
+  /** Retained, so that the files of this version stay on disk until they are linked. */
   readonly version: StoreVersion;
 }
 
 export class Checkpoints {
   readonly #use: CheckpointsDependencies;
-  /** Never rejects. */
+  /** Serialises the creation of checkpoints. Never rejects. */
   #last: Promise<unknown> = Promise.resolve();
   #checked: OpenedForReading | undefined;
   #stopped = false;
@@ -139,7 +139,7 @@ export class Checkpoints {
     if (options.decided === undefined) await waitingWrites();
     this.#assertNotStopped();
     const opened = store.recordOpening();
-    // `create` reports its failure, after the flush.
+    // `create` awaits this promise after the flush, and reports its failure then.
     opened.catch(() => undefined);
     let hasBegun = false;
     const create = async (position: ManifestPosition): Promise<Begun> => {
@@ -181,7 +181,10 @@ export class Checkpoints {
     return subdirectory(fileSystem, pathOf(name));
   }
 
-  /** No flush can end meanwhile, so this leaves the work for each file to `#link`. */
+  /**
+   * Writes the log and the manifest. This step blocks flushes from finishing, so the slow per-file work is left to
+   * `#link`.
+   */
   async #begin(home: FileSystem, name: string, position: ManifestPosition): Promise<Begun> {
     const { manifest, store } = this.#use;
     const { flushedSequence, oldestSegment } = position;

@@ -17,7 +17,7 @@ const namesIn = async (engine: StorageEngine, name: string): Promise<string[]> =
 };
 
 describe('kept log', () => {
-  it('brings a checkpoint to what was acknowledged since, whatever became of the store', async () => {
+  it('replays all later writes onto a checkpoint, even after the store was compacted and reopened', async () => {
     const { disk, engine, contents } = await filledStore();
     await engine.keptLog.begin('nightly');
     const { path: checkpoint, sequence } = await engine.checkpoint('nightly');
@@ -44,7 +44,7 @@ describe('kept log', () => {
     await later.close();
   });
 
-  it('lets go of what was copied, and of all in the end', async () => {
+  it('drop() removes the given segments, and end() removes the whole archive', async () => {
     const disk = new CrashableFileSystem();
     const engine = await openOn(disk);
     await engine.keptLog.begin('a');
@@ -63,7 +63,7 @@ describe('kept log', () => {
     await engine.close();
   });
 
-  it('lets go of segments of which somebody has removed one', async () => {
+  it('drop() succeeds if one of the segment files is already missing', async () => {
     const disk = new CrashableFileSystem();
     const engine = await openOn(disk);
     await engine.keptLog.begin('a');
@@ -79,7 +79,7 @@ describe('kept log', () => {
     await engine.close();
   });
 
-  it('is kept for each name by itself, and for none that leads elsewhere', async () => {
+  it('keeps a separate log for each name, and rejects names such as `..` and `a/b`', async () => {
     const disk = new CrashableFileSystem();
     const engine = await openOn(disk);
     for (const name of ['a', 'b']) await engine.keptLog.begin(name);
@@ -94,7 +94,7 @@ describe('kept log', () => {
     expect(await codeOf(() => engine.keptLog.segments('b'))).toBe('CLOSED');
   });
 
-  it('goes as a whole on a full disk, so that the store can go on', async () => {
+  it('is deleted on a full disk, so that a flush can finish', async () => {
     const disk = new CrashableFileSystem();
     const engine = await openOn(disk, { memtableBytes: 4096 });
     await engine.keptLog.begin('a');
@@ -136,7 +136,7 @@ describe('kept log', () => {
     expect(await new KeptSegments(before).of('a', () => sealed)).toEqual(sealed);
   });
 
-  it('leaves alone what others have put into the folder', async () => {
+  it('does not touch foreign files in the `kept` directory', async () => {
     const disk = new CrashableFileSystem();
     for (const directory of ['kept', 'kept/mine', 'kept/lost+found']) await disk.createDirectory(directory);
     const files = ['kept/notes', 'kept/mine/0000000001.log', 'kept/mine/letter'];
@@ -158,7 +158,7 @@ describe('kept log', () => {
     await engine.close();
   });
 
-  it('ends if somebody removes its folder, and the store goes on', async () => {
+  it('ends if its directory is removed from outside, and the store keeps working', async () => {
     const disk = new CrashableFileSystem();
     const engine = await openOn(disk, { memtableBytes: 1024 });
     await engine.keptLog.begin('a');
@@ -193,7 +193,7 @@ describe('kept log', () => {
     await engine.close();
   });
 
-  describe('whose beginning failed at the last step', () => {
+  describe('after begin() failed at its last directory sync', () => {
     function failingAtLast(disk: CrashableFileSystem): void {
       disk.observe(({ operation, path }) => {
         if (operation === 'sync-directory' && path === 'kept/a') throw new StorageError('IO_ERROR', path);
@@ -201,7 +201,7 @@ describe('kept log', () => {
       });
     }
 
-    it('has no gap at the next opening', async () => {
+    it('has no gap when the store is reopened', async () => {
       const disk = new CrashableFileSystem();
       const first = await openOn(disk);
       failingAtLast(disk);
@@ -218,7 +218,7 @@ describe('kept log', () => {
       await engine.close();
     });
 
-    it('has begun durably once another attempt succeeds', async () => {
+    it('a second begin() makes the marker file durable', async () => {
       const disk = new CrashableFileSystem();
       const kept = new KeptSegments(disk);
       failingAtLast(disk);
@@ -229,7 +229,7 @@ describe('kept log', () => {
     });
   });
 
-  it('makes room where that of another name cannot be given up', async () => {
+  it('endAll() removes the other archives if one archive cannot be removed', async () => {
     const disk = new CrashableFileSystem();
     disk.place('0000000001.log', new Uint8Array(100));
     const kept = new KeptSegments(disk);
@@ -244,10 +244,10 @@ describe('kept log', () => {
   });
 
   it.each([
-    ['there was no descriptor to see what is kept', 'list', 'TOO_MANY_FILES'],
-    ['there was no descriptor to sync what is kept', 'sync-directory', 'TOO_MANY_FILES'],
-    ['the disk failed to tell what is kept', 'list', 'IO_ERROR'],
-  ] as const)('misses nothing that was flushed while %s', async (_, picked, code) => {
+    ['listing the archive ran out of file descriptors', 'list', 'TOO_MANY_FILES'],
+    ['syncing the archive ran out of file descriptors', 'sync-directory', 'TOO_MANY_FILES'],
+    ['listing the archive failed with an I/O error', 'list', 'IO_ERROR'],
+  ] as const)('keeps every flushed segment even if %s', async (_, picked, code) => {
     const disk = new CrashableFileSystem();
     const first = await openOn(disk);
     await first.keptLog.begin('a');
@@ -265,7 +265,7 @@ describe('kept log', () => {
     await engine.close();
   });
 
-  it('has all of a segment that a crash cut short while it was copied', async () => {
+  it('replaces a partial copy of a segment that a crash left behind', async () => {
     const disk = new CrashableFileSystem();
     const first = await openOn(disk);
     await first.keptLog.begin('a');
@@ -277,7 +277,7 @@ describe('kept log', () => {
     await engine.close();
   });
 
-  it('ends before a point-in-time recovery sets segments aside, whose numbers are used again', async () => {
+  it('ends before a point-in-time recovery sets segments aside, because their numbers are reused', async () => {
     const disk = new CrashableFileSystem();
     const first = await openOn(disk);
     await first.keptLog.begin('a');
@@ -300,7 +300,7 @@ describe('kept log', () => {
     await engine.close();
   });
 
-  it('gives batches that an engine takes, also of a group that is longer than a batch may be', {
+  it('readLogFiles splits a group that exceeds the batch limit into batches that an engine accepts', {
     tags: 'thorough',
   }, async () => {
     const disk = new CrashableFileSystem();
@@ -317,7 +317,7 @@ describe('kept log', () => {
     await engine.close();
   });
 
-  it('is refused where segments from before a restore lie among those from after it', async () => {
+  it('readLogFiles reports corruption if segments from before and after a restore are mixed', async () => {
     const disk = new CrashableFileSystem();
     const engine = await openOn(disk);
     const write = async (store: StorageEngine, values: readonly string[]): Promise<void> => {
@@ -338,7 +338,7 @@ describe('kept log', () => {
     await engine.close();
   });
 
-  it('is refused where a segment is missing or corrupted', async () => {
+  it('readLogFiles reports corruption if a segment is missing or damaged', async () => {
     const disk = new CrashableFileSystem();
     const engine = await openOn(disk);
     await engine.keptLog.begin('a');

@@ -26,7 +26,7 @@ function failing(disk: CrashableFileSystem, pick: (call: DiskCall) => boolean, c
 }
 
 describe('commit log', () => {
-  it('makes file and name of a segment durable before anything can be appended to it', async () => {
+  it('syncs a new segment and its directory entry before the first append', async () => {
     const disk = new CrashableFileSystem();
     const calls: string[] = [];
     disk.observe(({ operation, path }) => void calls.push(`${operation} ${path}`));
@@ -39,7 +39,7 @@ describe('commit log', () => {
     await logged.log.close();
   });
 
-  it('seals and syncs a segment before the next one is there', async () => {
+  it('seals and syncs a segment before it creates the next one', async () => {
     const disk = new CrashableFileSystem();
     const logged = new LoggedMemtable(disk);
     await logged.begin();
@@ -58,7 +58,7 @@ describe('commit log', () => {
     await logged.log.close();
   });
 
-  it('syncs what was appended once, and nothing when there is nothing', async () => {
+  it('sync() syncs several appends at once, and does nothing without new appends', async () => {
     const disk = new CrashableFileSystem();
     const logged = new LoggedMemtable(disk);
     await logged.log.sync();
@@ -74,7 +74,7 @@ describe('commit log', () => {
     await logged.log.close();
   });
 
-  it('writes zeros ahead of small groups, none ahead of large ones, and none where groups are not synced', async () => {
+  it('preallocates by writing zeros only for small, synced groups, and otherwise extends the file', async () => {
     const rooms = async (syncsEachGroup: boolean, ...lengths: readonly number[]): Promise<string[]> => {
       const disk = new CrashableFileSystem();
       const logged = new LoggedMemtable(disk, 1, 1, syncsEachGroup, 4096);
@@ -101,7 +101,7 @@ describe('commit log', () => {
     expect(await rooms(false, 500, 500)).toEqual(['to 4096']);
   });
 
-  it('refuses a group for which there are no zeros before anything of it is written', async () => {
+  it('writes no part of a group if preallocating zeros fails', async () => {
     const disk = new CrashableFileSystem();
     const logged = new LoggedMemtable(disk, 1, 1, true, 4096);
     await logged.begin();
@@ -116,7 +116,7 @@ describe('commit log', () => {
     await logged.log.close();
   });
 
-  it('puts the next frame where one failed to be written, whichever is longer', async () => {
+  it('overwrites a partly written frame with the next frame, whether that is shorter or longer', async () => {
     for (const [first, second] of [
       [500, 20],
       [20, 500],
@@ -130,7 +130,7 @@ describe('commit log', () => {
       failing(disk, ({ operation }) => operation === 'write', 'DISK_FULL');
       expect(await codeOf(() => logged.append(put('b', first)))).toBe('DISK_FULL');
       disk.observe(undefined);
-      // As much of it as there was space for.
+      // Simulates the part of the frame that fitted on the disk.
       await file.write(logged.log.bytes, [new Uint8Array(Math.floor(first / 2)).fill(0x5a)]);
       logged.memtable.truncate(before);
       await logged.append(put('c', second));
@@ -141,7 +141,7 @@ describe('commit log', () => {
     }
   });
 
-  it('leaves no file of a segment that could not be begun, and begins it later under the same number', async () => {
+  it('removes a segment file whose creation failed, and reuses its number on the next attempt', async () => {
     for (const operations of [['create'], ['write'], ['write', 'close'], ['sync'], ['sync-directory']]) {
       const disk = new CrashableFileSystem();
       const logged = new LoggedMemtable(disk);
@@ -154,7 +154,7 @@ describe('commit log', () => {
     }
   });
 
-  it('fails with IO_ERROR when a sync fails, a full disk included: it cannot be done again', async () => {
+  it('reports a failed sync as IO_ERROR even on a full disk, because a sync cannot be retried', async () => {
     for (const step of ['sync', 'seal'] as const) {
       const disk = new CrashableFileSystem();
       const logged = new LoggedMemtable(disk);
@@ -182,7 +182,7 @@ describe('commit log', () => {
     await logged.log.close();
   });
 
-  it.each(['DISK_FULL', 'IO_ERROR'] as const)('removes later what could not be removed: %s', async (code) => {
+  it.each(['DISK_FULL', 'IO_ERROR'] as const)('removeBelow() retries a removal that failed with %s', async (code) => {
     const disk = new CrashableFileSystem();
     const logged = new LoggedMemtable(disk);
     for (const name of ['a', 'b']) {

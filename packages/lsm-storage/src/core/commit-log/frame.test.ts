@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { concatBytes } from '../base/bytes.ts';
 import { bodyIsIntact, decodeFrameHeader, encodeSeal, finishGroup, FRAME_HEADER_BYTES } from './frame.ts';
 
-/** A frame around a body in parts, as a memtable hands it out: the first part has room in front. */
+/** Builds a frame from body parts. As in a memtable, the first part starts with room for the header. */
 function frameOf(
   body: readonly Uint8Array[],
   segment: number,
@@ -19,7 +19,7 @@ function frameOf(
   return frame;
 }
 
-/** The body of a frame at its place; `undefined` if nothing valid is there. */
+/** Decodes the body of a frame. Returns `undefined` if the frame is invalid for this segment and position. */
 function decode(frame: Uint8Array, segment: number, position: number): Uint8Array | undefined {
   const header = decodeFrameHeader(frame, 0, segment, position);
   if (header === undefined) return undefined;
@@ -30,7 +30,7 @@ function decode(frame: Uint8Array, segment: number, position: number): Uint8Arra
 const BODY = [Uint8Array.of(1, 2, 3), Uint8Array.of(4, 5, 6)];
 
 describe('frame', () => {
-  it('gives back the body it was made of, in however many parts that came', () => {
+  it('round-trips a body that is given in any number of parts', () => {
     const parts = fc.array(fc.uint8Array({ maxLength: 40 }), { minLength: 1, maxLength: 6 });
     fc.assert(
       fc.property(parts, fc.nat(1000), fc.nat(2 ** 31), (body, segment, position) => {
@@ -44,14 +44,14 @@ describe('frame', () => {
     expect(header).toMatchObject({ kind: 'group', firstSequence: 2 ** 40 + 3, entries: 70_000, bodyLength: 6 });
   });
 
-  it('counts only where it was written', () => {
+  it('is valid only at its own segment and position', () => {
     const frame = frameOf(BODY, 3, 64);
     expect(decode(frame, 3, 64)).toHaveLength(6);
     expect(decode(frame, 3, 65)).toBeUndefined();
     expect(decode(frame, 4, 64)).toBeUndefined();
   });
 
-  it('shows every changed bit', () => {
+  it('fails to decode after any single-bit flip', () => {
     const frame = frameOf(BODY, 3, 64);
     for (let bit = 0; bit < frame.length * 8; bit++) {
       const damaged = new Uint8Array(frame);
@@ -60,14 +60,14 @@ describe('frame', () => {
     }
   });
 
-  it('shows every cut', () => {
+  it('fails to decode after any truncation', () => {
     const frame = frameOf(BODY, 3, 64);
     for (let length = 0; length < frame.length; length++) {
       expect(decode(frame.subarray(0, length), 3, 64)).toBeUndefined();
     }
   });
 
-  it('is a seal when the log was closed in order', () => {
+  it('encodeSeal produces an empty frame of kind seal that carries the next sequence', () => {
     const header = decodeFrameHeader(encodeSeal(2, 24, 8), 0, 2, 24);
     expect(header).toMatchObject({ kind: 'seal', firstSequence: 8, entries: 0, bodyLength: 0 });
   });

@@ -12,7 +12,7 @@ import { type ClosedGroup, GroupCommit, type GroupCommitTarget } from './group-c
 
 const LAST = 10;
 
-/** A log whose appends end when the test says so. */
+/** A fake log whose appends stay pending until the test calls `finish`. */
 class ManualLog implements GroupCommitTarget {
   readonly appended: [first: number, entries: number][] = [];
   readonly published: number[] = [];
@@ -22,7 +22,7 @@ class ManualLog implements GroupCommitTarget {
   inFlight = 0;
   maxInFlight = 0;
   room: Promise<void> = Promise.resolve();
-  /** How often room is found on a full disk. */
+  /** The number of calls of `findRoom` that will succeed. */
   spare = 0;
   nextTurn?: () => Promise<void>;
   #finish: ((error?: Error) => void) | undefined;
@@ -82,7 +82,7 @@ class ManualLog implements GroupCommitTarget {
 const FULL = new StorageError('DISK_FULL', 'no space');
 
 describe('group commit', () => {
-  it('logs the writes of one burst together, and answers them by one promise', async () => {
+  it('logs a burst of writes as one group with one shared promise', async () => {
     const log = new ManualLog();
     const writes = [log.put('a'), log.put('b'), log.put('c')];
     expect(new Set(writes).size).toBe(1);
@@ -94,7 +94,7 @@ describe('group commit', () => {
     expect(log.commits.pendingEntries).toBe(0);
   });
 
-  it('gathers in the next group what comes while one is under way, never two in flight', async () => {
+  it('collects writes in the next group during an append, and never has two appends in flight', async () => {
     const log = new ManualLog();
     void log.put('a');
     await turns();
@@ -115,7 +115,7 @@ describe('group commit', () => {
     expect(log.published).toEqual([LAST + 1, LAST + 3, LAST + 4]);
   });
 
-  it('begins the next group when one is closed, though nothing is in flight', async () => {
+  it('starts a new group after closeOpen(), even if no append is in flight', async () => {
     const log = new ManualLog();
     const first = log.put('a');
     expect(log.commits.closeOpen()).toBe(LAST + 2);
@@ -131,14 +131,14 @@ describe('group commit', () => {
     ]);
   });
 
-  it('takes no more into a group that is full', async () => {
+  it('starts a new group when the open group is full', async () => {
     const log = new ManualLog(100);
     for (let i = 1; i <= 5; i++) void log.put(`k${i}`, 50);
     for (let i = 0; i < 3; i++) await log.finish();
     expect(log.appended.map(([, entries]) => entries)).toEqual([2, 2, 1]);
   });
 
-  it('holds groups back while there is no room, and lets the waiting one fill', async () => {
+  it('delays a group until admit() resolves, and adds later writes to that group', async () => {
     const log = new ManualLog();
     let giveRoom: (() => void) | undefined;
     log.room = new Promise((resolve) => (giveRoom = resolve));
@@ -152,7 +152,7 @@ describe('group commit', () => {
     expect(log.appended).toEqual([[LAST + 1, 2]]);
   });
 
-  it('has a barrier behind everything written before, and none when nothing is under way', async () => {
+  it('barrier() waits for all earlier writes, and resolves at once if no write is pending', async () => {
     const log = new ManualLog();
     await log.commits.barrier();
     const write = log.put('a');
@@ -161,7 +161,7 @@ describe('group commit', () => {
     await log.commits.barrier();
   });
 
-  it('refuses what is queued when the disk is full, forgets it, and goes on at the same sequence', async () => {
+  it('rejects and discards the queued writes on a full disk, and reuses their sequences', async () => {
     const log = new ManualLog();
     void log.put('before');
     await log.finish();
@@ -179,7 +179,7 @@ describe('group commit', () => {
     expect(log.published).toEqual([LAST + 1, LAST + 2]);
   });
 
-  it('refuses what is queued when there is no space to flush, and asks again with the next write', async () => {
+  it('rejects the queued writes if admit() reports a full disk, and calls admit() again for the next write', async () => {
     const log = new ManualLog();
     log.room = Promise.reject(FULL);
     expect(await codeOf(() => log.put('a'))).toBe('DISK_FULL');
@@ -190,7 +190,7 @@ describe('group commit', () => {
     expect(log.appended).toEqual([[LAST + 1, 1]]);
   });
 
-  it('takes writes that come in answer to a refusal', async () => {
+  it('accepts a write that is issued from the rejection handler of another write', async () => {
     const log = new ManualLog();
     const retried = log.put('a').catch(() => log.put('b'));
     await log.finish(FULL);
@@ -202,7 +202,7 @@ describe('group commit', () => {
     ]);
   });
 
-  it('refuses everything queued and everything later once an append failed, and keeps the cause', async () => {
+  it('rejects all queued writes with POISONED after a failed append, and keeps the cause', async () => {
     const log = new ManualLog();
     const cause = new Error('disk on fire');
     const first = codeOf(() => log.put('a'));
@@ -218,7 +218,7 @@ describe('group commit', () => {
     await log.commits.idle();
   });
 
-  it('is idle only when the append under way has ended, also after it was poisoned from outside', async () => {
+  it('idle() waits for the running append, even after poisonWith()', async () => {
     const log = new ManualLog();
     const write = codeOf(() => log.put('a'));
     await turns();
@@ -235,7 +235,7 @@ describe('group commit', () => {
     expect(log.published).toEqual([]);
   });
 
-  it('poisoned while it waits for room logs nothing more', async () => {
+  it('appends nothing if it is poisoned while it waits for admit()', async () => {
     const log = new ManualLog();
     let giveRoom: (() => void) | undefined;
     log.room = new Promise((resolve) => (giveRoom = resolve));
@@ -254,7 +254,7 @@ it.each([
   ['until a turn brings no write', [2, 3, 0, 5], GROUP_BYTES, 3, 6],
   ['four turns, however many writes come', [1, 1, 1, 1, 1, 1], GROUP_BYTES, 4, 5],
   ['no turn, if it is full', [1], 1, 0, 1],
-])('a group of a server stays open for %s', async (_, arrivals, groupBytes, waited, entries) => {
+])('with `nextTurn`, a group stays open for %s', async (_, arrivals, groupBytes, waited, entries) => {
   const log = new ManualLog(groupBytes);
   let turn = 0;
   log.nextTurn = async () => {

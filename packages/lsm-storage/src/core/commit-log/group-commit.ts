@@ -17,7 +17,8 @@ export interface GroupCommitTarget {
   /** Returns the memtable for a new group, whose first entry gets `nextSequence`. */
   memtable(nextSequence: number): Memtable;
   /**
-   * Resolves when the next group may be logged, or rejects to refuse it. With `makesRoom` it passes on a full disk too.
+   * Resolves when the next group may be logged, or rejects to refuse it. `makesRoom` admits the group even on a full
+   * disk.
    */
   admit(memtable: Memtable, makesRoom: boolean): Promise<void>;
   /** Logs a group, and makes it as durable as its acknowledgement promises. */

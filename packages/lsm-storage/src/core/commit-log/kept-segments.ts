@@ -152,7 +152,7 @@ export class KeptSegments {
     await unlessMissing(this.#clear(name));
   }
 
-  /** Leaves foreign files, and then the directory too. */
+  /** Removes the files of an archive. If the directory has foreign files, they and the directory stay. */
   async #clear(name: string): Promise<void> {
     const files = await this.#fileSystem.list(pathOf(name));
     const own = [...segmentNumbers(files).map(segmentFileName), ...files.filter((file) => file === KEPT_FILE)];

@@ -42,7 +42,7 @@ async function read(disk: CrashableFileSystem): Promise<{ end: SegmentEnd; seque
 }
 
 describe('segment reader', () => {
-  it('reads every group of a whole segment and says whether it was sealed', async () => {
+  it('reads every group of an intact segment, and reports whether the segment is sealed', async () => {
     const open = await writeLog(3);
     expect(await read(open.disk)).toMatchObject({ end: { kind: 'complete', sealed: false }, sequences: [1, 2, 3] });
     const sealed = await writeLog(3, true);
@@ -76,7 +76,7 @@ describe('segment reader', () => {
     await file.close();
   });
 
-  it('cut anywhere, gives the groups before the cut and no later frame', async () => {
+  it('returns the groups before a truncation at any offset, and finds no later frame', async () => {
     const { disk, positions } = await writeLog(4);
     const whole = disk.contents(PATH);
     for (let length = 0; length < whole.length; length++) {
@@ -89,7 +89,7 @@ describe('segment reader', () => {
     }
   });
 
-  it('with any byte changed, gives the groups before it and finds the frame behind it', async () => {
+  it('returns the groups before any corrupt byte, and finds the next valid frame', async () => {
     const { disk, positions } = await writeLog(4);
     const whole = disk.contents(PATH);
     for (let at = 0; at < whole.length; at++) {
@@ -104,7 +104,7 @@ describe('segment reader', () => {
     }
   });
 
-  it('takes zeros behind the last frame for room, and a torn frame in it for a torn tail without them', async () => {
+  it('treats trailing zeros as preallocated space, and ends a torn tail before those zeros', async () => {
     const disk = new CrashableFileSystem();
     const logged = new LoggedMemtable(disk, SEGMENT, 1, false, 3 * 1024 * 1024);
     await logged.begin();
@@ -124,13 +124,13 @@ describe('segment reader', () => {
     expect((await read(disk)).end).toEqual({ kind: 'complete', sealed: false, bytes });
   });
 
-  it('takes noise and frames of other segments behind the end for a torn tail', async () => {
+  it('treats trailing noise and misplaced frames as a torn tail', async () => {
     const random = seededRandom(1);
     const { disk, positions } = await writeLog(2);
     const whole = disk.contents(PATH);
     const other = (await writeLog(5)).disk.contents(PATH);
     const noise = Uint8Array.from({ length: 5000 }, () => Math.floor(random() * 256));
-    // A frame of this very segment, at another place than its own: as an old value may contain one.
+    // Frames of this segment at the wrong offset, as a stored value might contain them.
     const displaced = concatBytes([new Uint8Array(7), whole.subarray(FILE_HEADER_BYTES)]);
     for (const tail of [noise, other.subarray(100), displaced]) {
       disk.place(PATH, concatBytes([whole, tail]));
@@ -140,7 +140,7 @@ describe('segment reader', () => {
     }
   });
 
-  it('finds a later frame far behind the damage', async () => {
+  it('finds a valid frame far after the damage', async () => {
     const { disk, positions } = await writeLog(1);
     expect(disk.contents(PATH).length).toBe(positions[1]);
     const logged = new LoggedMemtable(disk, 2);
@@ -157,7 +157,7 @@ describe('segment reader', () => {
     expect(end.kind === 'broken' && (end.laterFrame ?? 0) > 300_000).toBe(true);
   });
 
-  it('looks for no later frame where groups were not synced one by one: a tear proves nothing there', async () => {
+  it('does not search for a later frame if groups were not synced one by one', async () => {
     const { disk, positions } = await writeLog(4, false, false);
     const damaged = disk.contents(PATH);
     damaged[(positions[1] as number) + 40] = 0xff;
@@ -168,7 +168,7 @@ describe('segment reader', () => {
     });
   });
 
-  it('reads frames that are longer than what is read at a time, and those across its ends', async () => {
+  it('reads frames that are longer than a chunk or cross a chunk boundary', async () => {
     const disk = new CrashableFileSystem();
     const logged = new LoggedMemtable(disk, SEGMENT);
     await logged.begin();

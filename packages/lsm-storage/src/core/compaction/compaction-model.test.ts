@@ -18,7 +18,7 @@ interface Growth {
   readonly meanRuns: number;
 }
 
-/** Flushes runs that nothing replaces, and merges whatever is asked for after each. */
+/** Simulates flushes without overwrites, and applies every merge that `pickCompaction` plans after each flush. */
 function grow(scaling: number, flushes: number, sizeOfFlush: () => number): Growth {
   let runs: RunDescription[] = [];
   let [flushed, written, maxRuns, sumOfRuns] = [0, 0, 0, 0];
@@ -91,7 +91,7 @@ function nextFlush(random: Random, number: number, now: number): Map<number, Mod
   return entries;
 }
 
-/** Carries out whatever is asked for until nothing is; returns how often that was. */
+/** Runs compactions until `pickCompaction` plans no more. Returns their number. */
 function settle(store: CompactedStore, scaling: number): number {
   for (let steps = 0; steps < 100; steps++) {
     const { now, heldTombstones } = store;
@@ -130,7 +130,7 @@ describe('compaction under a continuous workload', () => {
       const { written, flushed } = store;
       amplification[scaling] = [round(written.run / flushed.run), round(written.values / flushed.values)];
     }
-    // Most of the writing of runs is for garbage and tombstones; values are written once, and hardly moved.
+    // Runs are rewritten mostly for garbage and tombstones. Values are written once and rarely relocated.
     expect(amplification).toEqual({ 4: [6, 1.3], 2: [6.4, 1.2], 0: [8.4, 1.3], [-2]: [9, 1.3] });
   });
 });

@@ -69,11 +69,11 @@ export interface CompactionTerms {
   readonly deadlineGraceMs?: number;
   /** For each run, in order, the part that newer range tombstones delete. Default: nothing. */
   readonly rangeDeleted?: readonly (RangeDeleted | undefined)[];
-  /** The same by the number of each run file: all deleted bytes, and those in the file itself. */
+  /** The bytes that range tombstones delete, by run file number: in total, and in the run file alone. */
   readonly deletedByFile?: ReadonlyMap<number, { readonly bytes: number; readonly runBytes: number }>;
   /** The garbage in value files that comes from range deletions. Default 0. */
   readonly droppedBytes?: number;
-  /** True if a busy store should free what range deletions gave up, as an idle one does. Default false. */
+  /** True if a busy store should reclaim the garbage of range deletions, as an idle store does. Default false. */
   readonly overdue?: boolean;
   /** True if disk space is short. Default false. */
   readonly short?: boolean;

@@ -33,7 +33,7 @@ const NOTHING: Overwritten = { runBytes: 0, valueBytes: 0 };
 export class Overwrites {
   /** The data that each run overwrites in the older ones. */
   readonly #bytes: WeakMap<Run, Overwritten> = new WeakMap();
-  /** The same, estimated from the bytes of the older runs. */
+  /** The data that each run overwrites, estimated from a sample of the older runs' bytes. */
   readonly #weighed: WeakMap<Run, Overwritten> = new WeakMap();
   readonly #isSpaceShort: () => boolean;
 

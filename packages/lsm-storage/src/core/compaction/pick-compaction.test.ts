@@ -44,7 +44,7 @@ describe('compaction by tier', () => {
     expect(pickTier([64, 256], -2)).toBeUndefined();
   });
 
-  it('takes all runs of the lowest such tier', () => {
+  it('merges all runs of the lowest tier that has reached the threshold', () => {
     expect(pickTier([64, 64, 64, 64, 64, 256, 256, 256, 256], 2)).toEqual([9, 8, 7, 6, 5]);
     expect(pickTier([64, 256, 256, 256, 256], 2)).toEqual([4, 3, 2, 1]);
   });
@@ -53,13 +53,13 @@ describe('compaction by tier', () => {
     expect(pickTier([256, 1, 256, 256], 2)).toEqual([4, 3, 2, 1]);
   });
 
-  it('knows whether anything older remains', () => {
+  it('sets `oldest` only if the plan includes the oldest run', () => {
     const plan = (...sizes: readonly number[]) => pickCompaction(ofSizes(...sizes), [], TERMS);
     expect(plan(64, 64, 64, 64)).toEqual({ inputs: [4, 3, 2, 1], relocate: [], oldest: true, reason: 'tier' });
     expect(plan(64, 64, 64, 64, 256)).toMatchObject({ inputs: [5, 4, 3, 2], oldest: false });
   });
 
-  it('names neighbours in age, whatever the descriptions', () => {
+  it('always picks runs that are adjacent in age, for arbitrary runs', () => {
     const run = fc.record({
       bytes: fc.integer({ min: 1, max: 64 * 1024 * KIB }),
       entries: fc.integer({ min: 0, max: 20 }),
@@ -99,7 +99,7 @@ const file = (number: number, values = 10): ValueFileDescription => ({
 const uses = (number: number, values: number): ValueReference => ({ file: number, values, bytes: 100 * values });
 
 describe('compaction for garbage', () => {
-  it('waits until the garbage exceeds its share', () => {
+  it('waits until the garbage exceeds garbageRatio', () => {
     const half = runs({ bytes: KIB, references: [uses(7, 5), uses(8, 5)] });
     expect(pickCompaction(half, [file(7), file(8)], { ...TERMS, garbageRatio: 0.55 })).toBeUndefined();
     expect(pickCompaction(half, [file(7), file(8)], { ...TERMS, garbageRatio: 0.5 })).toMatchObject({
@@ -107,7 +107,7 @@ describe('compaction for garbage', () => {
     });
   });
 
-  it('empties the emptiest files, only as many as it takes, and merges the runs that refer to them', () => {
+  it('relocates only as many of the emptiest files as needed, and merges the runs that refer to them', () => {
     const list = runs(
       { references: [uses(7, 9)] },
       { references: [uses(8, 1)] },
@@ -120,7 +120,7 @@ describe('compaction for garbage', () => {
     expect(plan).toEqual({ inputs: [4, 3, 2], relocate: [8, 9], oldest: false, reason: 'garbage' });
   });
 
-  it('does not take the frame of a file for garbage, nor a file that nobody refers to', () => {
+  it('counts neither file overhead nor an unreferenced file as garbage', () => {
     const tiny: ValueFileDescription = { number: 7, bytes: 130, values: 1, footerChecksum: 0 };
     const list = runs({ references: [{ file: 7, values: 1, bytes: 30 }] });
     expect(pickCompaction(list, [tiny, file(8)], TERMS)).toBeUndefined();
@@ -143,12 +143,12 @@ describe('compaction for hidden garbage', () => {
     expect(pick({ hiddenBytes: 250_000 })).toEqual({ inputs: [3, 2], relocate: [7], oldest: false, reason: 'garbage' });
   });
 
-  it('merges for less if the store is quiet', () => {
+  it('merges for less hidden garbage if the store is quiet', () => {
     expect(pick({ hiddenBytes: 150_000, idle: true })).toMatchObject({ inputs: [2] });
     expect(pick({ hiddenBytes: 150_000, idle: true, quiet: true })).toMatchObject({ inputs: [3, 2] });
   });
 
-  it('only merges if the disk has no room to relocate', () => {
+  it('merges without relocating if the disk has no room for the values', () => {
     expect(pick({ hiddenBytes: 250_000, maxBytes: 200 * KIB })).toMatchObject({ inputs: [3, 2], relocate: [] });
   });
 });
@@ -161,7 +161,7 @@ describe('compaction for garbage in large stores', () => {
   const relocated = (terms: Partial<CompactionTerms>): number | undefined =>
     pickCompaction(runs({ bytes: 48 * MIB, references }), files, { ...TERMS, ...terms })?.relocate.length;
 
-  it('waits until the store is idle, and then takes four steps', () => {
+  it('waits until the store is idle, and then relocates a quarter of the files in one pass', () => {
     expect([relocated({}), relocated({ idle: true })]).toEqual([undefined, 32]);
   });
 
@@ -169,12 +169,12 @@ describe('compaction for garbage in large stores', () => {
     expect(relocated({ idle: true, freeBytes: 750 * MIB })).toBe(10);
   });
 
-  it('has the same limits in a busy store whose garbage exceeds its share', () => {
+  it('has the same limits in a busy store whose garbage exceeds garbageRatio', () => {
     expect(relocated({ garbageRatio: 0.1 })).toBe(32);
     expect(relocated({ garbageRatio: 0.1, freeBytes: 750 * MIB })).toBe(10);
   });
 
-  it('takes smaller steps after one had to give way', () => {
+  it('relocates at most maxIdleBytes in an idle pass', () => {
     expect(relocated({ idle: true, maxIdleBytes: 240 * MIB })).toBe(10);
   });
 });
@@ -197,20 +197,20 @@ describe('compaction for tombstones', () => {
     expect(pick(runs({}, deletes, { entries: 721 }, {}))).toBeUndefined();
   });
 
-  it('brings neighbours that are mostly tombstones along together', () => {
+  it('merges adjacent runs that are mostly tombstones in one plan', () => {
     const deletes = { entries: 100, tombstones: 90 };
     expect(pick(runs(deletes, deletes, { entries: 1440 }))?.inputs).toEqual([3, 2, 1]);
     expect(pick(runs(deletes, {}, deletes, { entries: 721 }))?.inputs).toEqual([4, 3]);
   });
 
-  it('does not rewrite held tombstones for a few more', () => {
+  it('rewrites a run of held tombstones only once enough new tombstones lie above it', () => {
     const held = { entries: 10_000, tombstones: 10_000 };
     const heldTombstones = new Set([1]);
     expect(pick(runs({ entries: 100, tombstones: 100 }, held), { heldTombstones })).toBeUndefined();
     expect(pick(runs({ entries: 1250, tombstones: 1250 }, held), { heldTombstones })?.inputs).toEqual([2, 1]);
   });
 
-  it('rewrites a run whose earliest deadline passed a while ago, by itself', () => {
+  it('rewrites a run on its own once its earliest deadline is older than the grace period', () => {
     const list = runs({}, { earliestDeadline: 5000 }, { entries: 1_000_000 });
     expect(pick(list, { now: 5099, deadlineGraceMs: 100 })).toBeUndefined();
     expect(pick(list, { now: 5100, deadlineGraceMs: 100 })).toMatchObject({ inputs: [2], reason: 'tombstones' });
@@ -220,8 +220,8 @@ describe('compaction for tombstones', () => {
   });
 });
 
-describe('compaction on request', () => {
-  it('of everything merges everything, and one run only if that may change something', () => {
+describe('manual compaction', () => {
+  it('planFull merges all runs, and rewrites a single run only if that may drop entries', () => {
     expect(planFull(ofSizes(10, 1000), [])).toEqual({ inputs: [2, 1], relocate: [], oldest: true, reason: 'manual' });
     expect(planFull([], [])).toBeUndefined();
     expect(planFull(runs({}), [])).toBeUndefined();
@@ -230,13 +230,13 @@ describe('compaction on request', () => {
     }
   });
 
-  it('of everything moves values out of files with more than a little garbage', () => {
+  it('planFull relocates the value files with more than a tenth of garbage', () => {
     const list = runs({ references: [uses(7, 10), uses(8, 9), uses(9, 99)] });
     expect(planFull(list, [file(7), file(8), file(9, 100)])).toMatchObject({ inputs: [1], relocate: [8] });
     expect(planFull(list, [file(7), file(8, 9), file(9, 100)])).toBeUndefined();
   });
 
-  it('of a range merges the runs that touch it, and those between in age', () => {
+  it('planRange merges the runs that overlap the range, and the runs between them in age', () => {
     const over = (smallest: number, largest: number | undefined): Partial<RunDescription> => ({
       smallestKey: Uint8Array.of(smallest),
       largestKey: largest === undefined ? undefined : Uint8Array.of(largest),

@@ -75,7 +75,10 @@ export function fitted(
   return needed > maxBytes ? undefined : plan;
 }
 
-/** A tier gives up the larger of its outer runs. Other merges keep their newest, whose entries must move down. */
+/**
+ * Removes one run from a plan. A tier merge drops the larger outer run. Other merges keep the newest, whose entries
+ * must move down.
+ */
 function withoutOneRun({ inputs, reason }: CompactionPlan, runs: readonly RunDescription[]): CompactionPlan {
   const start = runs.findIndex(({ number }) => number === inputs[0]);
   const newer = planOf(runs, start, start + inputs.length - 1, reason);

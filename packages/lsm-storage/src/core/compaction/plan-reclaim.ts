@@ -1,7 +1,7 @@
 /**
- * Plans the work that is too costly for ordinary overwrites: it frees what range deletions gave up, and the garbage that a
- * disk with little free space cannot afford. The best yield comes first, and no plan begins with a file that the disk has
- * no space for.
+ * Plans the work that is too costly for ordinary overwrites: it reclaims the garbage of range deletions, and the
+ * garbage that a disk with little free space cannot afford. The best yield comes first, and no plan begins with a file
+ * that the disk has no space for.
  */
 
 import { bytesOf, filesOf, largestBytesOf, largestFileBytesOf, type RunOutline } from '../manifest/run-outline.ts';
@@ -21,9 +21,9 @@ const MARGIN = 1 / 2;
 const OVERWRITES_MARGIN = 3 / 4;
 /** A merge that rewrites fewer bytes than it reveals may begin at this share of the allowed garbage. */
 const WORTH_REVEALING = 1 / 8;
-/** Less is left to other compactions. */
+/** Smaller amounts of garbage are left to other compactions. */
 export const MIN_RECLAIMED_BYTES: number = 256 * 1024;
-/** Flushes and steps write no file of this many fragments. */
+/** A file of this many times the fragment size is oversized: flushes and compaction steps never write one. */
 const OVERSIZED_FRAGMENTS = 4;
 
 /** `runs` must be newest first. */
@@ -49,10 +49,10 @@ export function planReclaim(
 }
 
 interface Garbage {
-  /** Unreferenced in value files. */
+  /** The bytes in value files that no run refers to. */
   readonly garbage: number;
   readonly overwritten: number;
-  /** The bytes of both that stay even on a full disk. */
+  /** The total of `garbage` and `overwritten` that is tolerated even on a full disk. */
   readonly minAllowed: number;
 }
 

@@ -10,7 +10,7 @@ const NONE = new Uint8Array(0);
 const VALUE = Uint8Array.of(42);
 const POINTER = { file: 1, position: 16, storedLength: 5000, rawLength: 10_000 };
 
-/** Versions are the bytes 1 and 2 of a meta; those of keys from 10 to before 20 are released up to 5.0. */
+/** The version is bytes 1 and 2 of the meta. For keys in [10, 20), versions up to [5, 0] may be purged. */
 const released: Disposal = {
   oldest: false,
   now: NOW,
@@ -31,7 +31,7 @@ const entry = (overrides: Partial<VersionedEntry>): VersionedEntry => ({
 const plainTombstone = entry({ value: undefined });
 const tombstone = (...meta: number[]): VersionedEntry => entry({ meta: Uint8Array.from(meta), value: undefined });
 
-describe('disposal', () => {
+describe('disposed', () => {
   it('keeps a live entry unchanged, wherever its value is stored', () => {
     for (const value of [VALUE, POINTER]) {
       for (const deadline of [0, NOW + 1]) {
@@ -41,14 +41,14 @@ describe('disposal', () => {
     }
   });
 
-  it('takes the value from its deadline on, and keeps the meta that is not released', () => {
+  it('turns an expired entry into a tombstone, and keeps its meta unless the version is released', () => {
     const expired = entry({ meta: Uint8Array.of(9, 9, 9), deadline: NOW, value: POINTER });
     expect(disposed(expired, released)).toEqual({ ...expired, value: undefined });
     expect(disposed(entry({ deadline: NOW }), released)).toEqual(plainTombstone);
     expect(disposed(entry({ deadline: NOW }), { ...released, oldest: true })).toBeUndefined();
   });
 
-  it('makes a tombstone plain whose version is released, and only such a one', () => {
+  it('strips the meta of a tombstone only if a purge rule releases its version', () => {
     const atLimit = tombstone(200, 5, 0);
     expect(disposed(atLimit, released)).toEqual(plainTombstone);
     const above = tombstone(0, 5, 1);
@@ -61,7 +61,7 @@ describe('disposal', () => {
     expect(disposed(expired, released)).toEqual(plainTombstone);
   });
 
-  it('drops a plain tombstone when there is nothing older, and none before', () => {
+  it('drops a tombstone without meta only if no older run remains', () => {
     expect(disposed(plainTombstone, released)).toBe(plainTombstone);
     expect(disposed(plainTombstone, { ...released, oldest: true })).toBeUndefined();
     expect(disposed(tombstone(0, 4, 255), { ...released, oldest: true })).toBeUndefined();
@@ -69,7 +69,7 @@ describe('disposal', () => {
     expect(disposed(held, { ...released, oldest: true })).toBe(held);
   });
 
-  it('never loses a version that is not released, changes nothing twice, and does no more by being asked again', () => {
+  it('never loses an unreleased version or a live value, and is idempotent', () => {
     const bytes = (length: number): fc.Arbitrary<Uint8Array> => fc.uint8Array({ maxLength: length, max: 6 });
     const entries: fc.Arbitrary<VersionedEntry> = fc.record({
       key: fc.uint8Array({ minLength: 1, maxLength: 1, max: 30 }),

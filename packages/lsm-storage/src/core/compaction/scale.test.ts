@@ -63,7 +63,7 @@ function expectSimilar(costs: readonly Costs[], except: readonly string[] = []):
 }
 
 describe('stores of 10 GB, 100 GB and 1 TB', { timeout: soak.timeout }, () => {
-  it('write about the same for each byte, and never get stuck, with values of 10 kB and the largest default memtable', () => {
+  it('have similar write amplification and never get stuck, with values of 10 kB and the largest default memtable', () => {
     const shape = { entryBytes: 50, valueBytes: 10_000, memtableBytes: 128 * MIB };
     const costs = STORE_BYTES.map((bytes) => costsOf(bytes, shape));
     expectSimilar(costs);
@@ -73,7 +73,9 @@ describe('stores of 10 GB, 100 GB and 1 TB', { timeout: soak.timeout }, () => {
 
   // Values in the runs are rewritten once in each tier, and a store gains a tier whenever it grows fourfold in relation
   // to its memtable. So this bound needs an explicit `memtableBytes` that grows with the number of keys.
-  it('do so with small values, if the memtable grows fourfold for each tenfold size', { tags: 'soak' }, () => {
+  it('have similar write amplification with small values, if the memtable grows fourfold for each tenfold size', {
+    tags: 'soak',
+  }, () => {
     const shapeAt = (index: number): Shape => ({
       entryBytes: 400,
       valueBytes: 0,

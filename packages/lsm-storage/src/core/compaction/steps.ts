@@ -124,7 +124,7 @@ function filesFrom(files: readonly RunDescription[], from: Uint8Array): RunDescr
   return files.slice(Math.max(0, first)).filter((file) => overlaps(file, { from, to: undefined }));
 }
 
-/** A window ends between two files of the base, unless the newer runs have too much before that. */
+/** A window ends between two files of the base, or earlier if the newer runs have too much data before that point. */
 function windowFrom(
   from: Uint8Array,
   base: readonly RunDescription[],

@@ -16,7 +16,10 @@ const RELOCATED_SHARE = 1 / 64;
 const RELOCATED_PER_RUN_BYTE = 2;
 /** One very large file of an earlier release must not make a store with plenty of space count as full. */
 const MAX_WORKING_SHARE = 1 / 16;
-/** Space is short below this share of the store, plus the next two. That is before a node pauses moves or writes. */
+/**
+ * Space is short below this share of the store, plus `SHORT_BYTES` and `SHORT_MEMTABLES`. A node pauses moves or writes
+ * only later.
+ */
 const SHORT_SHARE = 1 / 6;
 const SHORT_BYTES = 64 * 1024 * 1024;
 const SHORT_MEMTABLES = 6;
@@ -45,7 +48,7 @@ export function minWorkingBytesOf(store: StoreFiles, memtableBytes: number): num
 export function workingBytesOf(store: StoreFiles, memtableBytes: number): number {
   const { runs, values } = store;
   const largest = largestFileBytesOf(runs);
-  // Two runs are the least that a merge takes. One file of the newer run has begun before the window.
+  // A merge takes at least two runs. One file of the newer run may begin before the window.
   const stepBytes = maxStepBytes(1, fragmentBytesOf(store, memtableBytes), largest) + largest;
   const forRuns = Math.min(bytesOf(runs), stepBytes);
   const forValues = Math.max(values.largestBytes, relocationBytesOf(store));

@@ -19,7 +19,7 @@ describe('murmur3', () => {
     expect(murmur3(new TextEncoder().encode(text), seed)).toBe(expected);
   });
 
-  it('hashes keys under seed 0', () => {
+  it('hashKey uses seed 0', () => {
     expect(hashKey(new TextEncoder().encode('test'))).toBe(0xba6bd213);
   });
 });

@@ -13,7 +13,7 @@ const covers = ({ from, to }: KeyRange, at: Uint8Array): boolean =>
   compareBytes(from, at) <= 0 && (to === undefined || compareBytes(at, to) < 0);
 
 describe('key ranges', () => {
-  it('merge to what they cover together, sorted and with gaps between', () => {
+  it('mergeRanges returns sorted, non-touching ranges that cover the same keys', () => {
     fc.assert(
       fc.property(fc.array(fc.array(range, { maxLength: 5 }), { maxLength: 4 }), fc.array(key), (lists, keys) => {
         const merged = mergeRanges(lists);
@@ -31,7 +31,7 @@ describe('key ranges', () => {
     );
   });
 
-  it('join where they touch, and leave the lists as they were', () => {
+  it('mergeRanges joins adjacent ranges, and does not change its input', () => {
     const [a, b, c] = [Uint8Array.of(1), Uint8Array.of(2), Uint8Array.of(3)];
     const left = [{ from: b, to: c }];
     const right = [{ from: a, to: b }];

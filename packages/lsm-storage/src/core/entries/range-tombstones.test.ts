@@ -12,7 +12,7 @@ const covers = ({ from, to }: KeyRange, at: Uint8Array): boolean =>
   compareBytes(from, at) <= 0 && (to === undefined || compareBytes(at, to) < 0);
 
 describe('range tombstones', () => {
-  it('answer as a list of ranges does, at every sequence', () => {
+  it('newestCovering() and fragments() agree with a plain list of ranges, at every sequence', () => {
     fc.assert(
       fc.property(fc.array(range, { maxLength: 12 }), fc.array(key, { minLength: 1 }), (list, keys) => {
         const tombstones = new RangeTombstones();
@@ -37,7 +37,7 @@ describe('range tombstones', () => {
     );
   });
 
-  it('are empty until there is one, and ignore a range of no keys', () => {
+  it('add() ignores an empty or inverted range', () => {
     const tombstones = new RangeTombstones();
     const [a, b] = [Uint8Array.of(1), Uint8Array.of(2)];
     tombstones.add(b, a, 1);
@@ -47,7 +47,7 @@ describe('range tombstones', () => {
     expect([tombstones.isEmpty, tombstones.bytes > 0]).toEqual([false, true]);
   });
 
-  it('put the pieces of a cut range together again', () => {
+  it('fragments() joins adjacent pieces of the same range', () => {
     const tombstones = new RangeTombstones();
     const [a, b, c, d] = [1, 2, 3, 4].map((byte) => Uint8Array.of(byte)) as [
       Uint8Array,
@@ -61,7 +61,7 @@ describe('range tombstones', () => {
     expect(tombstones.newestCovering(b, 1)).toBe(1);
   });
 
-  it('take memory by what was added, not by how often a look-up passes', () => {
+  it('grow in memory with add(), but not with lookups', () => {
     const tombstones = new RangeTombstones();
     for (let i = 0; i < 1000; i++) tombstones.add(Uint8Array.of(i >> 8, i), Uint8Array.of(i >> 8, i, 0), i + 1);
     const { bytes } = tombstones;

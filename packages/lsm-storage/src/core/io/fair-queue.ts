@@ -4,7 +4,7 @@
  * items of one flow keep their order.
  */
 
-/** Says whose work an item is, from the widest group to the narrowest: for example a customer, then a connection. */
+/** Identifies the owner of an item, from the widest group to the narrowest: for example a customer, then a connection. */
 export type Flow = readonly number[];
 
 export class FairQueue<Item> {
@@ -34,7 +34,7 @@ export class FairQueue<Item> {
     return item;
   }
 
-  /** True if one more item would keep the flow within its equal share of so many places. */
+  /** True if one more item would keep the flow within its equal share of `places`. */
   isWithinShare(flow: Flow | undefined, places: number, depth = 0): boolean {
     const branch = this.#branches.get(flow?.[depth]);
     const share = places / (this.#branches.size + (branch === undefined ? 1 : 0));

@@ -2,13 +2,13 @@ import { describe, expect, it } from 'vitest';
 import { lostFileName, runFileName, runNumbers, segmentFileName, segmentNumbers } from './file-names.ts';
 
 describe('file names', () => {
-  it('are recognised by number, in numeric order, also beyond ten digits', () => {
+  it('are parsed to numbers in ascending order, even with more than ten digits', () => {
     const numbers = [1, 2, 10, 9_999_999_999, 10_000_000_000];
     expect(segmentNumbers(numbers.map(segmentFileName).reverse())).toEqual(numbers);
     expect(runNumbers(numbers.map(runFileName).reverse())).toEqual(numbers);
   });
 
-  it('of one kind are not taken for another', () => {
+  it('segmentNumbers and runNumbers ignore other kinds of files and malformed names', () => {
     const others = [
       'LOCK',
       'manifest.db',
@@ -26,7 +26,7 @@ describe('file names', () => {
     expect(runNumbers([...others, segmentFileName(4)])).toEqual([]);
   });
 
-  it('sort as their numbers do', () => {
+  it('sort as strings in the order of their numbers', () => {
     expect([segmentFileName(10), segmentFileName(9)].sort()).toEqual([segmentFileName(9), segmentFileName(10)]);
   });
 });

@@ -4,7 +4,7 @@ import { isSettled } from '../../testing/turns.ts';
 import type { StorageClock } from '../ports/clock.ts';
 import { pacer } from './pacer.ts';
 
-/** Time that passes by work and pauses alone; pauses may take longer than they should. */
+/** A clock that advances only through work and pauses. Each pause overshoots by `late` milliseconds. */
 class VirtualClock implements StorageClock {
   time = 1_000_000;
   paused = 0;
@@ -26,10 +26,10 @@ class VirtualClock implements StorageClock {
 
 const RATE = 50_000;
 const BYTES = 1_000_000;
-/** How long that takes at that rate. */
+/** The time that `BYTES` take at `RATE`. */
 const NOMINAL_MS = 20_000;
 
-/** Milliseconds that so many bytes take in pieces, of which each is so many milliseconds of work. */
+/** Returns the milliseconds needed to process `BYTES` in pieces of `piece` bytes, each of which takes `workMs`. */
 async function duration(clock: VirtualClock, piece: number, workMs: number): Promise<number> {
   const start = clock.time;
   const pace = pacer(RATE, clock);
@@ -41,11 +41,11 @@ async function duration(clock: VirtualClock, piece: number, workMs: number): Pro
 }
 
 describe('pacer', () => {
-  it('lets work run at its rate, whatever pieces it comes in and whatever time it takes itself', async () => {
+  it('holds work to its rate, for any piece size and any time that the work itself takes', async () => {
     for (const piece of [100, 1000, 5000, 100_000]) {
       const costMs = (piece * 1000) / RATE;
       for (const share of [0, 0.1, 0.5, 0.9, 1]) {
-        // What is owed for the last pieces may be put off.
+        // The pause for the last pieces may still be deferred.
         const took = await duration(new VirtualClock(), piece, costMs * share);
         expect(took).toBeGreaterThan(NOMINAL_MS - 10.001);
         expect(took).toBeLessThan(NOMINAL_MS + 0.001);
@@ -53,7 +53,7 @@ describe('pacer', () => {
     }
   });
 
-  it('makes up for pauses that end late', async () => {
+  it('compensates for pauses that end late', async () => {
     const took = await duration(new VirtualClock(4), 1000, 1);
     expect(took).toBeGreaterThan(NOMINAL_MS - 10.001);
     expect(took).toBeLessThan(NOMINAL_MS + 5);
@@ -65,7 +65,7 @@ describe('pacer', () => {
     expect(clock.paused).toBe(0);
   });
 
-  it('allows no burst after work was slow, or a clock was set', async () => {
+  it('allows no burst after the clock jumps forwards or backwards', async () => {
     for (const jump of [3_600_000, -3_600_000]) {
       const clock = new VirtualClock();
       const pace = pacer(RATE, clock);
@@ -78,7 +78,7 @@ describe('pacer', () => {
     }
   });
 
-  it('puts short pauses off until they add up', async () => {
+  it('defers short pauses until they add up to 10 ms', async () => {
     const clock = new ManualClock(0);
     const pace = pacer(1000, clock);
     for (let i = 0; i < 9; i++) expect(await isSettled(pace(1))).toBe(true);
@@ -88,7 +88,7 @@ describe('pacer', () => {
     await owed;
   });
 
-  it('does not pause without a limit', async () => {
+  it('never pauses at a rate of 0, which means no limit', async () => {
     const clock = new ManualClock(0);
     const pace = pacer(0, clock);
     for (let i = 0; i < 100; i++) await pace(1e12);

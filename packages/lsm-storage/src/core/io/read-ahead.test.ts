@@ -18,7 +18,7 @@ async function open(): Promise<{ file: StorageFile; reads: [position: number, by
 }
 
 describe('read-ahead', () => {
-  it('gives the bytes that are asked for, whatever was read before', async () => {
+  it('returns the requested bytes after any sequence of earlier reads', async () => {
     const requests = fc.array(fc.tuple(fc.integer({ min: 100, max: 4900 }), fc.nat(900), fc.boolean()), {
       maxLength: 30,
     });
@@ -41,7 +41,7 @@ describe('read-ahead', () => {
     );
   });
 
-  it('gives the bytes of the file after a read that failed', async () => {
+  it('returns the right bytes after a failed read', async () => {
     const { file } = await open();
     let fails = false;
     const failing: StorageFile = {
@@ -59,7 +59,7 @@ describe('read-ahead', () => {
     expect(await reader.read(2000, 100)).toEqual(BYTES.subarray(2000, 2100));
   });
 
-  it('reads little synchronously from the second time on, where the file says that it is quick', async () => {
+  it('makes small reads after the first one synchronously, if the file reports isQuick', async () => {
     const { file } = await open();
     let sync = 0;
     const quick: StorageFile = {
@@ -80,7 +80,7 @@ describe('read-ahead', () => {
     expect(sync).toBe(1);
   });
 
-  it('reads twice as much each time, up to its limit and its bounds', async () => {
+  it('doubles its window with each read, up to maxBytes and the end of its bounds', async () => {
     const { file, reads } = await open();
     const reader = new ReadAhead(file, 0, 4900, { firstBytes: 0, maxBytes: 1600 });
     for (let position = 0; position < 4900; position += 100) reader.readSync(position, 100);
@@ -95,7 +95,7 @@ describe('read-ahead', () => {
     ]);
   });
 
-  it('reads ahead of readers that go backwards', async () => {
+  it('reads ahead towards the start of the file with `reverse`', async () => {
     const { file, reads } = await open();
     const reader = new ReadAhead(file, 1000, 4000, { reverse: true, firstBytes: 400, maxBytes: 2000 });
     for (let position = 3900; position >= 1000; position -= 100) reader.readSync(position, 100);

@@ -19,8 +19,8 @@ function disk(limit: number) {
   return { clock, queue, begun, read, end };
 }
 
-describe('the queue of reads', () => {
-  it('keeps at most its limit in flight, and begins the others in their order', async () => {
+describe('ReadQueue', () => {
+  it('keeps at most `limit` reads in flight, and starts the others in order', async () => {
     const { queue, begun, read, end, clock } = disk(2);
     for (const name of 'abcd') void read(name);
     expect([begun, queue.inFlight, queue.waiting]).toEqual([['a', 'b'], 2, 2]);
@@ -30,7 +30,7 @@ describe('the queue of reads', () => {
     expect(queue.counts).toEqual({ diskReads: 1, diskReadMs: 5, droppedReads: 0 });
   });
 
-  it('gives turns to the first numbers of flows, and shares each turn between the second numbers', async () => {
+  it('takes turns between flows by their first number, and within a turn by their second number', async () => {
     const { begun, read, end } = disk(1);
     void read('running');
     for (const name of 'abc') void read(name, { flow: [1, 1] });
@@ -41,7 +41,7 @@ describe('the queue of reads', () => {
     expect(begun.slice(1).join('')).toBe('ax-dybc');
   });
 
-  it('drops only the reads of flows that have their share of a full queue', async () => {
+  it('when full, drops only the reads of flows that have reached their share', async () => {
     const { queue, read } = disk(1);
     const queueMany = (count: number, flow: number[]) => {
       const before = queue.waiting;
@@ -51,14 +51,14 @@ describe('the queue of reads', () => {
     expect([queueMany(5000, [1, 1]), queueMany(5000, [2, 1]), queueMany(5000, [1, 2])]).toEqual([4096, 2048, 1024]);
   });
 
-  it('leaves three quarters of its reads to requests, even if none waits', () => {
+  it('limits background reads to a quarter of the reads in flight, even if no request waits', () => {
     const { begun, read } = disk(8);
     for (const name of 'abcd') void read(name, { background: true });
     void read('request');
     expect(begun).toEqual(['a', 'b', 'request']);
   });
 
-  it('lets requests go first, but always keeps one read of background work going', async () => {
+  it('prefers requests, but always keeps one background read in flight', async () => {
     const { begun, read, end } = disk(8);
     for (const name of '12345678') void read(name);
     for (const name of 'ab') void read(name, { background: true });
@@ -79,7 +79,7 @@ describe('the queue of reads', () => {
     expect([await late, begun, queue.counts.droppedReads]).toEqual(['READ_DROPPED', ['first', 'in time'], 1]);
   });
 
-  it('refuses reads with a deadline when it is full, and no others', async () => {
+  it('when full, refuses only reads that have a deadline', async () => {
     const { queue, read } = disk(1);
     for (let i = 0; i <= 4096; i++) void read('', { deadlineMs: 1 });
     expect(await codeOf(() => read('', { deadlineMs: 1 }))).toBe('READ_DROPPED');
@@ -87,7 +87,7 @@ describe('the queue of reads', () => {
     expect(queue.waiting).toBe(4097);
   });
 
-  it('goes on after a read has failed', async () => {
+  it('starts the next read after a read fails', async () => {
     const { queue, begun, read } = disk(1);
     const failed = queue.enqueue(() => Promise.reject(new Error('EIO')), undefined);
     void read('next');

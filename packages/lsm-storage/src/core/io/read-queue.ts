@@ -55,7 +55,7 @@ interface QueuedRead {
   readonly reject: (error: unknown) => void;
 }
 
-/** The reads of one priority. */
+/** The queued reads of one priority. */
 class Lane extends FairQueue<QueuedRead> {
   inFlight = 0;
 }

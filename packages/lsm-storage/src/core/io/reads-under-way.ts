@@ -4,7 +4,7 @@
  */
 
 export class ReadsUnderWay {
-  /** Wakes the reads that wait for something else. */
+  /** Wakes the reads that wait in `untilStopping`. */
   readonly #wakers = new Set<() => void>();
   #isStopping = false;
   #count = 0;

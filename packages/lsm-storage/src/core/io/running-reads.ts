@@ -23,7 +23,10 @@ export class RunningReads {
   /** The read queue keeps this list short. */
   readonly #reads: RunningRead[] = [];
 
-  /** Returns a copy of the result of an equal read that runs, or undefined if none runs. */
+  /**
+   * Joins a running read of the same bytes, and resolves to a copy of its result. Returns `undefined` if there is no
+   * such read.
+   */
   join(file: StorageFile, position: number, length: number, memory?: Uint8Array): Promise<Uint8Array> | undefined {
     const read = this.#reads.find((each) => each.position === position && each.file === file && each.length === length);
     return read && new Promise((resolve, reject) => read.joiners.push({ memory, resolve, reject }));

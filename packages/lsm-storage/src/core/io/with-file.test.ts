@@ -4,7 +4,7 @@ import { codeOf } from '../../testing/store.ts';
 import { StorageError } from '../base/errors.ts';
 import { withFile } from './with-file.ts';
 
-it('a file that cannot be closed fails the work, but does not hide what the work failed with', async () => {
+it('withFile throws the error of close(), unless the work itself has failed', async () => {
   const disk = new CrashableFileSystem();
   disk.place('file', new Uint8Array(1));
   disk.observe(({ operation }) => {

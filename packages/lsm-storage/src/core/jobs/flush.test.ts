@@ -47,7 +47,7 @@ class Flush {
 const value = (length: number): Uint8Array => new Uint8Array(length).fill(7);
 
 describe('flush', () => {
-  it('puts segments into one run: the newest of each key, in order, without what ranges deleted', async () => {
+  it('writes the newest entry of each key to one sorted run, and omits entries that a range deleted', async () => {
     const flush = new Flush();
     await flush.logged.begin();
     await flush.logged.append((memtable) => {
@@ -67,7 +67,7 @@ describe('flush', () => {
     expect(added.valueFile).toMatchObject({ number: 2, values: 1 });
   });
 
-  it('from the log and from memory comes to the same bytes', async () => {
+  it('writes identical files from the log and from the memtable', async () => {
     const flush = new Flush();
     await flush.logged.begin();
     for (let i = 0; i < 50; i++) await flush.logged.append((memtable) => addTo(memtable, `k${i % 20}`, value(i * 4)));
@@ -79,7 +79,7 @@ describe('flush', () => {
     expect(['0000000001.run', '0000000002.values'].map((name) => flush.disk.contents(name))).toEqual(files);
   });
 
-  it('with nothing older drops tombstones and ranges, and comes to no file if that was all', async () => {
+  it('drops tombstones and ranges if no older run exists, and writes no file if nothing else remains', async () => {
     const flush = new Flush();
     await flush.logged.begin();
     await flush.logged.append((memtable) => {
@@ -90,7 +90,7 @@ describe('flush', () => {
     expect(await flush.disk.list('')).toEqual([segmentFileName(5)]);
   });
 
-  it('leaves out the frames of its first segment that are in runs already', async () => {
+  it('skips the frames of its first segment that are already flushed', async () => {
     const flush = new Flush();
     await flush.logged.begin();
     for (const name of ['a', 'b', 'c']) await flush.logged.append((memtable) => addTo(memtable, name, value(1)));
@@ -99,7 +99,7 @@ describe('flush', () => {
     expect((await flush.read(added)).keys).toEqual(['b', 'c']);
   });
 
-  it('refuses a log that is damaged, cut or too short, naming it, and leaves no file', async () => {
+  it('fails with CORRUPTION on a damaged, truncated or incomplete segment, names it, and writes no run', async () => {
     for (const harm of ['damaged', 'cut', 'short'] as const) {
       const flush = new Flush();
       await flush.logged.begin();
@@ -117,7 +117,7 @@ describe('flush', () => {
     }
   });
 
-  it('is given up when cancelled, and leaves no file', async () => {
+  it('fails with CLOSED when cancelled, and leaves no file', async () => {
     const flush = new Flush();
     await flush.logged.begin();
     await flush.logged.append((memtable) => {

@@ -20,7 +20,7 @@ interface Content {
   readonly ranges?: readonly (readonly [from: string, to: string | undefined])[];
 }
 
-/** zstd that counts what it is asked to do. */
+/** A zstd codec that counts the raw bytes that it compresses and decompresses. */
 class CountingCodec implements Codec {
   readonly id = 1;
   handled = 0;
@@ -92,7 +92,7 @@ class Bench {
     return added === undefined ? undefined : this.#named(added);
   }
 
-  /** What a run says; tombstones as "gone", ranges by their ends. */
+  /** Reads the contents of a run. Tombstones appear as "gone", and ranges as their bounds. */
   async read(run: RunDescription): Promise<{ entries: Record<string, string>; ranges: (string | undefined)[][] }> {
     const scanner = await RunScanner.open({ fileSystem: this.disk, codec: this.codec }, run.number, run);
     const entries: Record<string, string> = {};
@@ -125,7 +125,7 @@ class Bench {
   }
 }
 
-describe('merge runs', () => {
+describe('mergeRuns', () => {
   it('keeps the newest entry of each key', async () => {
     const bench = new Bench();
     const old = await bench.run({ entries: { a: 'old', b: 'old', c: 'old' } });
@@ -141,7 +141,7 @@ describe('merge runs', () => {
     });
   });
 
-  it('keeps tombstones and ranges, unless nothing older is left that they could hide', async () => {
+  it('keeps tombstones and range tombstones, unless the merge includes the oldest run', async () => {
     const bench = new Bench();
     const old = await bench.run({ entries: { a: 'old', b: 'old', m: 'old' } });
     const newest = await bench.run({ entries: { a: undefined, n: 'new', x: undefined }, ranges: [['m', 'p']] });
@@ -158,7 +158,7 @@ describe('merge runs', () => {
     expect((await bench.disk.list('')).filter((name) => name.endsWith('.run'))).toHaveLength(5);
   });
 
-  it('is as if each run had been laid over the older ones, for any runs', async () => {
+  it('equals applying the runs from oldest to newest, for arbitrary runs', async () => {
     const key = fc.stringMatching(/^[a-d]{1,2}$/);
     const content = fc.record({
       entries: fc.dictionary(key, fc.option(fc.constantFrom('v', 'w'.repeat(SEPARATE)), { nil: undefined })),
@@ -197,7 +197,7 @@ describe('merge runs', () => {
     );
   });
 
-  it('leaves values that are kept apart where they are, and does not look into them', async () => {
+  it('leaves separated values in their value files, and does not read them', async () => {
     const bench = new Bench();
     const old = await bench.run({ entries: { a: large('a'), b: large('b'), small: 's' } });
     const newest = await bench.run({ entries: { b: large('B'), c: large('c') } });
@@ -217,7 +217,7 @@ describe('merge runs', () => {
     expect((await bench.read(merged!)).entries).toEqual(expected);
   });
 
-  it('moves values out of the files it is told to, as they are stored', async () => {
+  it('relocates the values of the given files without recompressing them', async () => {
     const bench = new Bench();
     const old = await bench.run({ entries: { a: large('a'), b: large('b') } });
     const newest = await bench.run({ entries: { b: large('B') } });
@@ -232,7 +232,7 @@ describe('merge runs', () => {
     expect((await bench.read(merged!)).entries).toEqual({ a: large('a'), b: large('B') });
   });
 
-  it('never carries damage over: a changed byte stops it, and leaves no file', async () => {
+  it('fails with CORRUPTION on a changed byte of a run or value file, and leaves no output', async () => {
     for (const path of [runFileName(1), valueFileName(2)]) {
       const bench = new Bench();
       const run = await bench.run({ entries: { a: large('a'), b: large('b') } });
@@ -248,7 +248,7 @@ describe('merge runs', () => {
     }
   });
 
-  it('is given up when cancelled, and leaves no file', async () => {
+  it('fails with CLOSED when cancelled, and leaves no file', async () => {
     const bench = new Bench();
     const many = Array.from({ length: 5000 }, (_, i) => [`key${10_000 + i}`, `${i}`.repeat(100)] as const);
     const run = await bench.run({ entries: Object.fromEntries(many) });
@@ -258,7 +258,7 @@ describe('merge runs', () => {
     expect(await bench.disk.list('')).toEqual(before);
   });
 
-  it('tells what it has done while it works, so that it can be slowed down', { tags: 'thorough' }, async () => {
+  it('reports its processed bytes to pace() as it works', { tags: 'thorough' }, async () => {
     const bench = new Bench();
     const noise = Array.from(
       { length: 20_000 },

@@ -113,12 +113,12 @@ class RunMerge {
     let from: Uint8Array | undefined = start;
     while (from !== undefined && endsAfter(to, from)) {
       const filePlan = { ...plan, ...numbers.shift() };
-      // The last numbers are kept for the rest of the last input.
+      // The last file numbers are reserved for the part of the last input that lies beyond the window.
       const maxBytes = step !== undefined && numbers.length > 1 ? step.fragmentBytes : Infinity;
       from = await this.#writeFile(filePlan, { from, to }, maxBytes);
     }
     if (to !== undefined) {
-      // That rest gets no newer entry, so it keeps its sequences.
+      // The part beyond the window gets no newer entry, so it keeps its sequences.
       const { lastSequence } = inputs.at(-1) as RunDescription;
       await this.#writeFile({ ...plan, ...numbers.shift(), lastSequence }, { from: to, to: step?.restEnd }, Infinity);
     }

@@ -14,7 +14,7 @@ const TICK_MS = 50;
 
 const key = (number: number): Uint8Array => bytes(`key${1000 + number}`);
 
-/** In each tick, this is 1,000 reads a second. */
+/** Issues 50 reads. Called in each tick, that makes 1,000 reads a second. */
 const manyReads = (engine: StorageEngine) => Promise.all(Array.from({ length: 50 }, async () => engine.get(key(1))));
 
 /** A store of 12.5 MiB. */
@@ -58,7 +58,7 @@ async function reclaiming(
 }
 
 describe('the pace of compactions', () => {
-  it('follows steady overwrites without bursts, and keeps up with them', async () => {
+  it('keeps up with steady overwrites, without bursts', async () => {
     const { engine, tick, close } = await loaded();
     const { slowdowns, stops } = engine.stats();
     const random = seededRandom(1);
@@ -73,7 +73,7 @@ describe('the pace of compactions', () => {
     await close();
   });
 
-  it('is low while reads keep the CPU busy, and full soon after they stop', async () => {
+  it('is low while reads keep the CPU busy, and unlimited soon after they stop', async () => {
     const { engine, tick, close } = await reclaiming(({ engine }) => manyReads(engine));
     let mib = 0;
     for (let i = 0; i < 1000 / TICK_MS; i++) mib += await tick(() => manyReads(engine));
@@ -88,7 +88,7 @@ describe('the pace of compactions', () => {
     await close();
   });
 
-  it('is high beside a few reads', async () => {
+  it('is high while there are only a few reads', async () => {
     const { engine, tick, close } = await reclaiming(({ engine }) => engine.get(key(1)));
     let mib = 0;
     for (let i = 0; i < 1000 / TICK_MS; i++) mib += await tick(() => engine.get(key(1)));
@@ -96,7 +96,7 @@ describe('the pace of compactions', () => {
     await close();
   });
 
-  it('is high beside many reads from the cache, while the CPU has time to spare', async () => {
+  it('is high during many cached reads, if the CPU is not busy', async () => {
     const { engine, tick, close } = await reclaiming(({ engine }) => manyReads(engine), Infinity, false);
     let mib = 0;
     for (let i = 0; i < 1000 / TICK_MS; i++) mib += await tick(() => manyReads(engine));
@@ -104,7 +104,7 @@ describe('the pace of compactions', () => {
     await close();
   });
 
-  it('is full while a caller waits for the compaction', async () => {
+  it('is unlimited while a caller waits for the compaction', async () => {
     const { engine, tick, close } = await reclaiming(({ engine }) => manyReads(engine));
     const settled = engine.settled();
     const mibByTick: number[] = [];
@@ -113,7 +113,7 @@ describe('the pace of compactions', () => {
     await close();
   });
 
-  it('is full while disk space is short', async () => {
+  it('is unlimited while disk space is short', async () => {
     const { firstMib, close } = await reclaiming(({ engine }) => manyReads(engine), 50 * MIB);
     expect(firstMib).toBeGreaterThan(10);
     await close();

@@ -17,7 +17,10 @@ const WINDOW_MS = 250;
 /** The rate without writes is at least this, and enough for the size of the store in `MAX_SECONDS_PER_STORE`. */
 const MIN_BYTES_PER_SECOND = 1024 * 1024;
 const MAX_SECONDS_PER_STORE = 4 * 60 * 60;
-/** A few requests lower the rate only a little: it is halved by this many a second, and falls in inverse proportion. */
+/**
+ * A few requests lower the rate only a little: `HALVING_REQUESTS_PER_SECOND` halve it, and it falls in inverse
+ * proportion.
+ */
 const QUIET_BYTES_PER_SECOND = 64 * 1024 * 1024;
 const HALVING_REQUESTS_PER_SECOND = 10;
 /** The logged bytes that count as one request. The log holds compressed values. */
@@ -80,7 +83,7 @@ export class CompactionPace {
     const seconds = Math.abs(end.atMs - start.atMs) / 1000;
     const writeRate = writtenBytes / seconds;
     const quietRate = QUIET_BYTES_PER_SECOND / (1 + requests / seconds / HALVING_REQUESTS_PER_SECOND);
-    // Runs pile up if the rate is too low for the merges, and so raise it.
+    // If the rate is too low for the merges, runs pile up, and each run raises the rate.
     const factor = (BYTES_PER_WRITTEN_BYTE + store.current.runs.length) * this.#rewritesPerTier;
     const baseRate = Math.max(MIN_BYTES_PER_SECOND, storeBytesOf(store) / MAX_SECONDS_PER_STORE, quietRate);
     return baseRate + factor * writeRate;

@@ -1,4 +1,4 @@
-/** What is told of a compaction while it runs, and that whoever is told can do it no harm. */
+/** Tests the progress reports of a compaction, and that a listener cannot harm the compaction. */
 
 import { describe, expect, it } from 'vitest';
 import { CrashableFileSystem, type DiskCall } from '../../contract/index.ts';
@@ -11,7 +11,10 @@ import type { StorageEngine } from '../storage-engine.ts';
 
 const OPTIONS: StorageOptions = { memtableBytes: 8 * 1024 * 1024, separateBytes: 1000, scaling: 8 };
 
-/** Two runs of half a megabyte each, the second of which replaces all values of the first; half are kept apart. */
+/**
+ * Opens a store with two runs of about 500 kB. The second overwrites all keys of the first. Half of the values are in
+ * value files.
+ */
 async function openTwoRuns(
   options: StorageOptions,
   disk: CrashableFileSystem = new CrashableFileSystem(),
@@ -27,7 +30,7 @@ async function openTwoRuns(
   return engine;
 }
 
-/** Fails if what was told does not go on from what was told before. */
+/** Checks that the reports follow the order of the stages, and that their byte counts never decrease. */
 function expectOrder(told: readonly CompactionProgress[]): void {
   let before: CompactionProgress | undefined;
   for (const progress of told) {

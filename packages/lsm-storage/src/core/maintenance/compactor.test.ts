@@ -1,4 +1,7 @@
-/** Tombstones that no merge by tier would come by: held for want of a rule, and let go when there is one. */
+/**
+ * Tests tombstones that no tier merge reaches. They stay while no purge rule releases them, and are dropped once one
+ * does.
+ */
 
 import { describe, expect, it } from 'vitest';
 import { CrashableFileSystem } from '../../contract/index.ts';
@@ -9,7 +12,7 @@ import type { StorageEngine } from '../storage-engine.ts';
 
 const highest = (): 'replace' => 'replace';
 
-/** A run of tombstones of versions 1 to 9, and how many compactions there were. */
+/** Opens a store with one run of tombstones of versions 1 to 9, and counts its compactions. */
 async function held(rules: () => readonly PurgeRule[]): Promise<{ engine: StorageEngine; compactions: () => number }> {
   let compactions = 0;
   const options: StorageOptions = {
@@ -32,7 +35,7 @@ const shown = (engine: StorageEngine): number[] => {
 const upTo = (version: number): PurgeRule => ({ from: bytes(''), to: undefined, upTo: Uint8Array.of(version) });
 
 describe('tombstones that no purge rule releases', () => {
-  it('are not looked at again and again, and go when a rule allows it', async () => {
+  it('cause no repeated compactions, and are dropped once a rule releases them', async () => {
     let rules: readonly PurgeRule[] = [];
     const { engine, compactions } = await held(() => rules);
     expect(shown(engine)).toHaveLength(9);
@@ -51,7 +54,7 @@ describe('tombstones that no purge rule releases', () => {
     await engine.close();
   });
 
-  it('go when the caller changes its rules in place', async () => {
+  it('are dropped when the caller mutates its rules in place', async () => {
     const version = Uint8Array.of(0);
     const rules: PurgeRule[] = [{ ...upTo(0), upTo: version }];
     const { engine } = await held(() => rules);
@@ -65,10 +68,10 @@ describe('tombstones that no purge rule releases', () => {
     await engine.close();
   });
 
-  it('go when the rule came while they were being merged', async () => {
+  it('are dropped if a rule appears while they are being merged', async () => {
     let rules: readonly PurgeRule[] = [];
     let asked = 0;
-    // The rule is there behind the look at it that the merge was planned with.
+    // The rule appears just after the call of `rules` with which the merge was planned.
     const { engine } = await held(() => {
       asked++;
       const now = rules;
@@ -80,7 +83,7 @@ describe('tombstones that no purge rule releases', () => {
     await engine.close();
   });
 
-  it('stay while the rules throw, which is reported and stops nothing else', async () => {
+  it('stay while purge.rules throws; the error is reported and the store keeps working', async () => {
     const mood = {
       rules: (): readonly PurgeRule[] => {
         throw new Error('no rules today');
@@ -102,7 +105,7 @@ describe('tombstones that no purge rule releases', () => {
     await engine.close();
   });
 
-  it('go with the next flush, without being asked for', async () => {
+  it('are dropped after the next flush once a rule releases them, without a call of compact()', async () => {
     let rules: readonly PurgeRule[] = [];
     const { engine } = await held(() => rules);
     rules = [upTo(9)];

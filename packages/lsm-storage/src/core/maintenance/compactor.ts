@@ -41,7 +41,7 @@ export interface CompactorDependencies extends PlanRunnerDependencies {
 export interface Guest extends Pick<PlanControl, 'cancelled' | 'progressed'> {
   /** While this is true, no compaction is paced. */
   isHurried(): boolean;
-  /** The rate of its plan while no other work waits. */
+  /** The rate limit of the guest's plan while no other work waits. */
   bytesPerSecond(): number;
   /** Waits for other compactions. It throws to give up the turn. */
   until(work: Promise<unknown>): Promise<void>;
@@ -295,7 +295,10 @@ export class Compactor {
     return this.estimates.deletedRunFiles.length > 0 || this.#deletedValueFiles().length > 0;
   }
 
-  /** These files normally go when their runs are rewritten. That needs space, so they go first if it is short. */
+  /**
+   * These files are normally removed when their runs are rewritten. A rewrite needs space, so they are removed first if
+   * space is short.
+   */
   #deletedValueFiles(): readonly number[] {
     const { budget } = this.#use;
     return budget.isShort && budget.fragmentBytes < Infinity ? this.estimates.deletedValueFiles : [];
@@ -342,7 +345,7 @@ export class Compactor {
     await Promise.resolve();
     while (!this.#stopped && this.#waitingForTurn === 0) {
       if (!(await this.#dropDeleted())) return;
-      // After a flush during the update, the next plan goes with stale estimates, so that compactions keep up.
+      // After a flush during the update, the next plan uses stale estimates, so that compactions keep up.
       if (this.#isEstimateDue()) await this.#estimate();
       if (this.#stopped) return;
       if (this.#hasDeletedFiles()) continue;

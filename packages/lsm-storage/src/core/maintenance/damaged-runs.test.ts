@@ -64,7 +64,7 @@ async function stoppedStore() {
 }
 
 describe('a store with a corrupted run', () => {
-  it('merges the newer runs, so that they do not pile up, and goes on reporting the corruption', async () => {
+  it('merges the newer runs, so that they do not pile up, and keeps reporting the corruption', async () => {
     const { store, addRun, corruptRuns } = await openStore();
     await addRun();
     const [file = ''] = await corruptRuns();
@@ -76,7 +76,7 @@ describe('a store with a corrupted run', () => {
     expect(contentsOf(store).size).toBe(12);
   });
 
-  it('lets no write wait for a compaction that cannot succeed before the corruption is cut out', async () => {
+  it('does not stall writes for a compaction that cannot succeed until the corruption is cut out', async () => {
     const { store, jobs, files } = await stoppedStore();
     jobs.isHolding = true;
     await store.flush();
@@ -102,7 +102,7 @@ describe('a store with a corrupted run', () => {
 });
 
 describe('a store on a full disk', () => {
-  it('lets no deletion wait for compactions that lack space', async () => {
+  it('does not stall a deletion for compactions that lack space', async () => {
     const { store, jobs, addRun } = await openStore();
     jobs.fullFor = Infinity;
     while (store.stats().runs <= OPTIONS.stopRuns) await addRun().then(() => settle(store));

@@ -4,7 +4,7 @@ import { MANIFEST_FILE, valueFileName } from '../io/file-names.ts';
 import { createFile } from '../io/with-file.ts';
 import { DiskBudget } from './disk-budget.ts';
 
-it('the files of a finished checkpoint are listed once, until it is removed or another one begins', async () => {
+it('pinnedUpTo() caches the file list of a finished checkpoint, until the checkpoint is removed or another one begins', async () => {
   const fileSystem = new CrashableFileSystem();
   const budget = new DiskBudget({ fileSystem, store: { heldBytes: 0 }, reserve: { bytes: 0 } } as never);
   const add = (name: string): Promise<void> => createFile(fileSystem, `checkpoints/copy/${name}`, new Uint8Array(1));

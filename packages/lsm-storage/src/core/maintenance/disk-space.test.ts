@@ -118,12 +118,12 @@ const MIXES: [name: string, keys: number, sizeOf: (n: number) => number][] = [
   ['a few huge values among small ones', 2800, (n) => (isDropped(n) ? (n % 700 === 0 ? 300_000 : 0) : 3000)],
 ];
 
-describe('the space of a dropped seventh', () => {
+describe('the disk space of a dropped keyspace, a seventh of the store', () => {
   describe.each([
     ['with ample space', 1e12],
     ['on a full disk', 0.6 * MB],
   ])('%s', (_disk, freeBytes) => {
-    it.each(MIXES)('comes back: %s', async (_name, keys, sizeOf) => {
+    it.each(MIXES)('is reclaimed: %s', async (_name, keys, sizeOf) => {
       await using scene = await filled(keys, sizeOf);
       scene.leaveFree(freeBytes);
       await scene.drop();
@@ -134,7 +134,7 @@ describe('the space of a dropped seventh', () => {
     });
   });
 
-  it('comes back after a restart that follows the removal of its keys', async () => {
+  it('is reclaimed after a restart that follows the removal of its keys', async () => {
     await using scene = await filled(840, () => 10_000);
     await scene.drop();
     await scene.engine.compactRange(new Uint8Array(0), undefined);
@@ -146,7 +146,7 @@ describe('the space of a dropped seventh', () => {
     expect(await scene.disk.exists(DROPPED_FILE)).toBe(false);
   });
 
-  it('comes back in a store that is never idle', async () => {
+  it('is reclaimed in a store that is never idle', async () => {
     await using scene = await filled(840, () => 10_000);
     await scene.drop();
     for (let second = 0; second < 45; second++) {
@@ -157,7 +157,7 @@ describe('the space of a dropped seventh', () => {
     expect(scene.bytes).toBeLessThan(1.05 * 7.2 * MB);
   });
 
-  it('waits for the removal of a checkpoint, instead of filling the disk with copies', async () => {
+  it('is reclaimed only after a checkpoint is removed, so that copies do not fill the disk', async () => {
     await using scene = await filled(840, () => 10_000);
     const { path } = await scene.clock.until(scene.engine.checkpoint('copy'));
     const { compactedBytes } = scene.engine.stats();
@@ -228,12 +228,12 @@ describe('a few large values among many small ones on a full disk', () => {
       expect(valueBytesOf(scene.engine)).toBe((KEYS - numbers.length) * smallBytes);
     }
 
-    it('give their space back when they are deleted', async () => {
+    it('their space is reclaimed when they are deleted', async () => {
       await using scene = await filled(KEYS, sizeOf);
       await expectFreed(scene, () => each(scene, (key) => scene.engine.delete(key)));
     });
 
-    it('give it back when they are replaced with empty values, beside many other writes', async () => {
+    it('their space is reclaimed when they are replaced with empty values, among many other writes', async () => {
       await using scene = await filled(KEYS, sizeOf);
       await expectFreed(scene, async () => {
         const others = Array.from({ length: 2000 }, (_, n) => Uint8Array.of(n % PARTITIONS, 0, 255, n >>> 8, n));
@@ -242,7 +242,7 @@ describe('a few large values among many small ones on a full disk', () => {
       });
     });
 
-    it('give it back when they expire, long after another value', async () => {
+    it('their space is reclaimed when they expire long after the earliest deadline of the store', async () => {
       await using scene = await filled(KEYS, (n) => (n % every === 7 ? 0 : smallBytes));
       const now = scene.clock.now();
       await each(scene, (key) => scene.engine.put(key, new Uint8Array(largeBytes), { deadline: now + TTL_MS }));
@@ -287,7 +287,7 @@ describe('one large run of an earlier release', { timeout: soak.timeout }, () =>
     expect(scene.bytes).toBeLessThan(1.05 * 7.2 * MB);
   });
 
-  it('gives up the value files of a dropped keyspace, although the disk has no space to rewrite it', async () => {
+  it('frees the value files of a dropped keyspace, even if the disk has no space to rewrite the run', async () => {
     await using scene = await filled(1400, (n) => (isDropped(n) ? 6000 : 3000), false);
     scene.leaveFree(0.3 * MB);
     scene.mayWriteFragments = true;

@@ -27,7 +27,7 @@ interface DeletedSums {
   /** All deleted bytes, for each run. */
   readonly bytesByRun: readonly number[];
   readonly valueBytes: number;
-  /** Only a full disk asks for them. */
+  /** Computed only when disk space is short. */
   wholeValueFiles?: readonly number[];
 }
 
@@ -68,7 +68,7 @@ export class Estimates {
     return this.#overwrites.in(this.#store.current.runs).valueBytes;
   }
 
-  /** The same for values that a newer range tombstone has deleted. */
+  /** The bytes of values to which a run still points, although a newer range tombstone has deleted them. */
   get rangeDeletedBytes(): number {
     return this.#deletedSums().valueBytes;
   }

@@ -15,7 +15,7 @@ const COUNT = 2000;
 /** The size of a compressed document. */
 const VALUE_BYTES = 2000;
 const LIVE_BYTES = COUNT * VALUE_BYTES;
-/** The soak opens the disk after every power loss. */
+/** Every `EVERY`-th disk image after a power loss is opened. A soak run opens all of them. */
 const EVERY = soak.on ? 1 : 3;
 const OPTIONS: StorageOptions = { memtableBytes: 128 * 1024, separateBytes: 512, durability: 'none' };
 
@@ -56,7 +56,7 @@ async function loaded(options: StorageOptions = {}, overrides: StoreOverrides = 
   return { disk, clock, engine, write, settle, isWhole, collections };
 }
 
-/** A quarter of the keys, written again. No merge has met the old values yet. */
+/** A store in which a quarter of the keys is overwritten. No merge has removed the old entries yet. */
 async function overwritten(options: StorageOptions = {}, overrides: StoreOverrides = {}) {
   const store = await loaded(options, overrides);
   await store.clock.until(store.engine.compact());
@@ -83,7 +83,10 @@ async function cutPowerDuring({ disk, isWhole }: Awaited<ReturnType<typeof loade
   }
 }
 
-/** Without the reserve, whose smallest size is an eighth of so small a store. */
+/**
+ * Returns the bytes on disk for each live byte. Excludes the reserve, whose minimum size is an eighth of so small a
+ * store.
+ */
 function filesPerLive(engine: StorageEngine): number {
   const { runBytes, valueBytes, segmentBytes, compactionUnderWay } = engine.stats();
   return (runBytes + valueBytes + segmentBytes + (compactionUnderWay?.bytesWritten ?? 0)) / LIVE_BYTES;
@@ -102,7 +105,7 @@ describe('a store that only grows', () => {
 });
 
 describe('overwritten values', () => {
-  it('count as garbage before a merge meets them, also after the store opens again', async () => {
+  it('count as garbage before they are merged, also after the store is reopened', async () => {
     const { disk, engine, collections } = await overwritten();
     expect(collections()).toBe(0);
     expect(engine.stats().garbageBytes / LIVE_BYTES).toBeCloseTo(0.25, 1);
@@ -113,7 +116,7 @@ describe('overwritten values', () => {
     await again.close();
   });
 
-  it('are told from new keys in the same runs', async () => {
+  it('are distinguished from new keys in the same runs', async () => {
     const { engine, clock, write, settle } = await loaded();
     await clock.until(engine.compact());
     await write(range(COUNT / 2).map((i) => (i % 4 === 0 ? i : COUNT + i)));
@@ -122,7 +125,7 @@ describe('overwritten values', () => {
     await engine.close();
   });
 
-  it('take at most as much room as the live data, and 0.6 of it on average', async () => {
+  it('take at most as much space as the live data, and at most 0.6 of it on average', async () => {
     const shares: number[] = [];
     let measure = (): void => undefined;
     const { engine, write, isWhole } = await loaded({ onCompaction: () => measure() });
@@ -141,7 +144,7 @@ describe('overwritten values', () => {
     await engine.close();
   });
 
-  it('stay while writes go on, and leave the disk when the store is quiet', async () => {
+  it('stay while writes continue, and are removed when the store is quiet', async () => {
     const { engine, clock, write, isWhole, collections } = await overwritten({ memtableBytes: 8 * MIB });
     for (let second = 0; second < 12; second++) {
       await write(range(100, COUNT + 100 * second));
@@ -154,7 +157,7 @@ describe('overwritten values', () => {
     await engine.close();
   });
 
-  it('leave the disk of a quiet store even if the samples took long', async () => {
+  it('are removed from a quiet store even if sampling took a long time', async () => {
     const { disk, engine } = await overwritten({ memtableBytes: 8 * MIB });
     await engine.close();
     const [clock, reads] = [new ManualClock(), new HeldReads()];
@@ -183,7 +186,7 @@ describe('overwritten values', () => {
     await engine.close();
   });
 
-  it('are collected without a loss, wherever the power fails', async () => {
+  it('are collected without data loss, at any point of a power failure', async () => {
     const store = await overwritten({ memtableBytes: 8 * MIB });
     await cutPowerDuring(store, () => wait(store.clock, 30));
     // One merge reveals the garbage, and the next one relocates the live values.
@@ -193,7 +196,7 @@ describe('overwritten values', () => {
 });
 
 describe('values in the runs of a store that had a higher `separateBytes`', () => {
-  it('move to value files without a loss, wherever the power fails', async () => {
+  it('move to value files without data loss, at any point of a power failure', async () => {
     const store = await overwritten({ separateBytes: 4096, memtableBytes: 8 * MIB });
     expect(store.engine.stats().valueBytes).toBe(0);
     await store.engine.close();
@@ -206,7 +209,7 @@ describe('values in the runs of a store that had a higher `separateBytes`', () =
 });
 
 describe('values under a range tombstone', () => {
-  it('count as garbage before a merge meets them', async () => {
+  it('count as garbage before they are merged', async () => {
     const { engine, clock, settle } = await loaded();
     await clock.until(engine.deleteRange(bytes('key0'), bytes('key1')));
     await settle();
@@ -288,7 +291,7 @@ describe('a step of idle work', () => {
     await engine.close();
   });
 
-  it('gives way before writes slow down, and is done later, wherever the power fails', {}, async () => {
+  it('is cancelled before it slows writes down, runs again later, and survives a power failure at any point', {}, async () => {
     let holds = true;
     let release = (): void => undefined;
     const jobs: Jobs = {

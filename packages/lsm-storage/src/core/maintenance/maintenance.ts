@@ -143,7 +143,7 @@ export class Maintenance {
     const { active } = store.current;
     this.flusher.retireLogWith(active);
     store.addMemtable(commits().closeOpen());
-    // The writer of a refused write learns of it, and the flush leaves it out.
+    // A refused write is reported to its own caller, and the flush leaves it out.
     await commits()
       .barrier()
       .catch(() => undefined);

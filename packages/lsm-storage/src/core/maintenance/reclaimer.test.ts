@@ -21,7 +21,7 @@ class FullStore {
     this.engine = engine;
   }
 
-  /** 6 MB in runs, with the deadlines that are given, counted from now. */
+  /** Opens a store with 6 MB of flushed data. `deadlineOf` gives the deadline of each key, relative to now. */
   static async open(deadlineOf?: (i: number) => number): Promise<FullStore> {
     const disk = new CrashableFileSystem();
     const clock = new ManualClock();
@@ -36,13 +36,13 @@ class FullStore {
     return store;
   }
 
-  /** Of runs and value files. */
+  /** The total size of the runs and value files. */
   async bytes(): Promise<number> {
     const names = (await this.disk.list('')).filter((name) => /run|values/.test(name));
     return names.reduce((sum, name) => sum + this.disk.contents(name).length, 0);
   }
 
-  /** Lets time pass, in which nobody calls the engine. */
+  /** Advances the clock without calling the engine. */
   async wait(seconds: number): Promise<void> {
     for (let second = 0; second < seconds; second++) {
       this.clock.advance(1000);
@@ -52,7 +52,7 @@ class FullStore {
 }
 
 describe('deleted data', () => {
-  it('leaves the disk unread when a range covers all of it, as soon as nobody reads it', async () => {
+  it('is removed without being read when a range covers all of it, once no snapshot holds it', async () => {
     const store = await FullStore.open();
     const { engine, disk } = store;
     const before = await store.bytes();
@@ -79,7 +79,7 @@ describe('deleted data', () => {
     ['all of it, key by key', 1, 0.2],
     ['every other key', 2, 0.6],
     ['every fourth key', 4, 0.85],
-  ])('leaves the disk without a call: %s', async (_, step, left) => {
+  ])('is removed from disk automatically: %s', async (_, step, left) => {
     const store = await FullStore.open();
     const before = await store.bytes();
     const deletions = Array.from({ length: COUNT / step }, (_each, i) => store.engine.delete(key(i * step)));
@@ -90,7 +90,7 @@ describe('deleted data', () => {
     await store.engine.close();
   });
 
-  it('leaves the disk without a call when it is a small part, but all of some files', async () => {
+  it('is removed automatically when it is a small part of the store, but fills whole files', async () => {
     const store = await FullStore.open();
     await store.clock.until(store.engine.compact());
     const before = await store.bytes();
@@ -102,7 +102,7 @@ describe('deleted data', () => {
     await store.engine.close();
   });
 
-  it('leaves the disk without a call when a range covers a part of a block', async () => {
+  it('is removed automatically when a range covers a part of a block', async () => {
     const store = await FullStore.open();
     const before = await store.bytes();
     await store.clock.until(store.engine.deleteRange(key(0), key(COUNT / 2)));
@@ -112,7 +112,7 @@ describe('deleted data', () => {
     await store.engine.close();
   });
 
-  it('leaves the disk though others had filled it when that was tried first', async () => {
+  it('is removed on a later attempt if the disk was full at the first one', async () => {
     const store = await FullStore.open();
     const before = await store.bytes();
     store.disk.observe(({ operation, path }) => {
@@ -129,7 +129,7 @@ describe('deleted data', () => {
     await store.engine.close();
   });
 
-  it('leaves the log too when it was never flushed', async () => {
+  it('is removed from the log if it was never flushed', async () => {
     const disk = new CrashableFileSystem();
     const clock = new ManualClock();
     const engine = await openOn(disk, {}, { clock });
@@ -142,7 +142,7 @@ describe('deleted data', () => {
     await engine.close();
   });
 
-  it('leaves the log when a few large values among many small ones have expired', async () => {
+  it('is removed from the log when a few large values among many small ones have expired', async () => {
     const clock = new ManualClock();
     const engine = await openOn(new CrashableFileSystem(), { durability: 'none' }, { clock });
     for (let i = 0; i < 1000; i++) {
@@ -157,7 +157,7 @@ describe('deleted data', () => {
     await engine.close();
   });
 
-  it('leaves the log when its deadline has passed', async () => {
+  it('is removed from the log when its deadline has passed', async () => {
     const disk = new CrashableFileSystem();
     const clock = new ManualClock();
     const engine = await openOn(disk, {}, { clock });
@@ -175,7 +175,7 @@ describe('deleted data', () => {
     await engine.close();
   });
 
-  it('leaves the disk when its deadline has passed, though there are others that come later', async () => {
+  it('is removed from disk when its deadline has passed, although other entries expire later', async () => {
     const store = await FullStore.open((i) => (i % 3 === 0 ? 1e9 : 60_000 + i));
     const before = await store.bytes();
     await store.wait(30);
@@ -185,7 +185,7 @@ describe('deleted data', () => {
     await store.engine.close();
   });
 
-  it('leaves the disk soon after the last deletion, and after ten seconds if deletions go on', async () => {
+  it('triggers a flush soon after the last deletion, or after ten seconds if deletions continue', async () => {
     const store = await FullStore.open();
     const { flushes } = store.engine.stats();
     const flushedAt: number[] = [];
@@ -199,7 +199,7 @@ describe('deleted data', () => {
     await store.engine.close();
   });
 
-  it('stays in a memtable that is not full while deletions go on, as in a queue', async () => {
+  it('stays in a memtable that is not full while deletions continue, as in a queue', async () => {
     const clock = new ManualClock();
     const options = { memtableBytes: 400 * VALUE.length, durability: 'none' } as const;
     const engine = await openOn(new CrashableFileSystem(), options, { clock });
@@ -217,7 +217,7 @@ describe('deleted data', () => {
     await engine.close();
   });
 
-  it('of keys that were just written causes no flush while deletions go on, however large the stored values are', async () => {
+  it('of recently written keys triggers no flush while deletions continue, however large the stored values are', async () => {
     const store = await FullStore.open();
     const { engine, clock } = store;
     const { flushes } = engine.stats();
@@ -236,7 +236,7 @@ describe('deleted data', () => {
     await engine.close();
   });
 
-  it('leaves the disk after ten seconds while stored keys are deleted one by one', async () => {
+  it('triggers a flush after ten seconds while flushed keys are deleted one by one', async () => {
     const store = await FullStore.open();
     const { flushes } = store.engine.stats();
     for (let half = 0; half < 24; half++) {
@@ -248,7 +248,7 @@ describe('deleted data', () => {
     await store.engine.close();
   });
 
-  it('stays for another second if the process was frozen, because further deletions may wait', async () => {
+  it('triggers no immediate flush after the process was frozen, because more deletions may be pending', async () => {
     const store = await FullStore.open();
     const { flushes } = store.engine.stats();
     await store.engine.deleteRange(key(0), key(COUNT / 2));
@@ -273,7 +273,7 @@ describe('deleted data', () => {
     await engine.close();
   });
 
-  it('of little worth waits for the memtable to fill', async () => {
+  it('triggers no flush if the flush would free little space', async () => {
     const store = await FullStore.open();
     const { flushes } = store.engine.stats();
     await store.engine.delete(key(1));

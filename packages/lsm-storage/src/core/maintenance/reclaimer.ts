@@ -143,7 +143,7 @@ export class Reclaimer {
     });
   }
 
-  /** The runs without whose samples the memtable may seem to free too little. */
+  /** Returns the runs that must be sampled, because without their samples the flush may seem to free too little. */
   #runsToSample({ active, runs }: StoreVersion, isDeleting: boolean): Run[] {
     const { compactor, budget } = this.#use;
     const shrinkingWrites = (budget.isShort ? active.size : active.deletions) - active.rangeCount;

@@ -25,7 +25,7 @@ async function openReserve(fileSystem: FileSystem, megabytes: number): Promise<{
 }
 
 describe('the reserve', () => {
-  it('is a share of the store, none of a small one, and no more than flushes need', async () => {
+  it('grows with the store, is absent for a small store, and is capped at the space that flushes need', async () => {
     const disk = new CrashableFileSystem();
     const { reserve, size } = await openReserve(disk, 3);
     const sizes: number[] = [];
@@ -38,7 +38,7 @@ describe('the reserve', () => {
     expect(await disk.exists(RESERVE_FILE)).toBe(false);
   });
 
-  it('is there before the first memtable is flushed', async () => {
+  it('exists before the first memtable is flushed', async () => {
     const disk = new CrashableFileSystem();
     const engine = await openOn(disk);
     for (let i = 0; i < 12; i++) await engine.put(Uint8Array.of(i), new Uint8Array(MIB));
@@ -64,7 +64,7 @@ describe('the reserve', () => {
     expect([reserve.bytes, reserve.isReleased]).toEqual([4 * MIB, false]);
   });
 
-  it('serves a deletion also if a flush has taken its room: the deletion waits for the flush', async () => {
+  it('a deletion on a full disk waits for a running flush, and then succeeds', async () => {
     const picks = (call: string, path: string): boolean => call === 'write' && path.endsWith('.log');
     const full = new Fault({ code: 'DISK_FULL', picks, from: 1, count: Infinity });
     const syncs = new HeldSyncs('.run');
@@ -85,7 +85,7 @@ describe('the reserve', () => {
     await engine.close();
   });
 
-  it('is found again by an opening, and given up for one that finds no space', async () => {
+  it('is found again on open, and released if opening fails on a full disk', async () => {
     const disk = new CrashableFileSystem();
     await (await openReserve(disk, 64)).reserve.keepUp();
     expect((await openReserve(disk, 64)).reserve.bytes).toBe(4 * MIB);
@@ -99,7 +99,7 @@ describe('the reserve', () => {
     expect([opened, reserve.bytes, reserve.isReleased]).toEqual([size, 0, true]);
   });
 
-  it('is found under its earlier name too, but a directory of an application keeps that name', async () => {
+  it('is renamed from its earlier file name, but a directory of that name is left alone', async () => {
     const disk = new CrashableFileSystem();
     await (await openReserve(disk, 64)).reserve.keepUp();
     await disk.rename(RESERVE_FILE, EARLIER_RESERVE_FILE);

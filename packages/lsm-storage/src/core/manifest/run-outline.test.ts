@@ -4,7 +4,7 @@ import { runOf } from '../../testing/compacted-store.ts';
 import type { RunDescription } from '../ports/manifest.ts';
 import { outlineOf } from './run-outline.ts';
 
-it('an outline that follows the steps of a compaction equals one that is made anew', () => {
+it('outlineOf gives the same result when updated step by step as when computed from scratch', () => {
   const random = seededRandom(1);
   const below = (end: number): number => Math.floor(random() * end);
   let number = 0;
@@ -24,7 +24,7 @@ it('an outline that follows the steps of a compaction equals one that is made an
   }
 });
 
-it('a step reads the references of no fragment that it keeps', () => {
+it('outlineOf does not read the references of unchanged fragments', () => {
   const reference = { file: 1, values: 1, bytes: 10 };
   let reads = 0;
   const kept = {

@@ -50,7 +50,7 @@ function expectHeld(arena: EntryArena, written: readonly Written[]): void {
 describe('entry arena', () => {
   const groups = fc.array(fc.array(entry, { minLength: 1, maxLength: 6 }), { maxLength: 6 });
 
-  it('gives back all fields of what was appended, over slabs of any size', { tags: 'thorough' }, () => {
+  it('returns all fields of the appended entries, for any slab size', { tags: 'thorough' }, () => {
     fc.assert(
       fc.property(groups, fc.integer({ min: 33, max: 400 }), (drawn, slabBytes) => {
         const arena = new EntryArena(new SlabPool(slabBytes, 0));
@@ -64,7 +64,7 @@ describe('entry arena', () => {
     );
   });
 
-  it('hands a group out as it lies in memory: room for the header first, then its entries, nothing between', {
+  it('endGroup() returns room for the header followed by contiguous entries, which adopt() can read back', {
     tags: 'thorough',
   }, () => {
     fc.assert(
@@ -80,7 +80,7 @@ describe('entry arena', () => {
           const before = replayed.count;
           replayed.adopt(frame, HEADER, frame.length, PLACE);
           expect(replayed.count).toBe(before + group.length);
-          // Whatever is written into that room later harms no entry.
+          // Writing the header afterwards must not damage an entry.
           for (let i = 0; i < HEADER; i++) (parts[0] as Uint8Array)[i] = 0xee;
         }
         expectHeld(arena, drawn.flat());
@@ -89,7 +89,7 @@ describe('entry arena', () => {
     );
   });
 
-  it('forgets from a number on, and numbers go on from there', () => {
+  it('truncate() discards the entries from a number on, and append() reuses those numbers', () => {
     const arena = new EntryArena(new SlabPool(100, 0));
     arena.beginGroup(HEADER);
     for (const name of ['a', 'b', 'c']) arena.append(KIND_PUT, bytes(name), bytes(''), 0, bytes(name));
@@ -100,7 +100,7 @@ describe('entry arena', () => {
     expect([arena.key(0), arena.key(1), arena.value(1)]).toEqual([bytes('a'), bytes('d'), bytes('d')]);
   });
 
-  it('takes over any bytes as entries or with a CorruptionError that names the place', () => {
+  it('adopt() either accepts arbitrary bytes as entries, or throws a CorruptionError with file and offset', () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 100 }), (noise) => {
         const arena = new EntryArena(new SlabPool(100, 0));
@@ -117,7 +117,7 @@ describe('entry arena', () => {
     );
   });
 
-  it('hashes a key where it lies as a key by itself is hashed', () => {
+  it('keyHash() equals hashKey() of the key', () => {
     fc.assert(
       fc.property(fc.array(fc.uint8Array({ maxLength: 20 })), (keys) => {
         const arena = new EntryArena(new SlabPool(100, 0));

@@ -10,14 +10,14 @@ import { SlabPool } from './slab-pool.ts';
 
 const NONE = new Uint8Array(0);
 
-/** An arena that holds keys alone; the hash is drawn by the test, so that chains of probes are long. */
+/** A key table over an arena of keys without values. The test chooses the hashes, so that probe sequences are long. */
 class Keys {
   readonly arena: EntryArena = new EntryArena(new SlabPool(4096, 0));
   readonly table: KeyTable = new KeyTable(this.arena);
   readonly hashes: number;
   #names: string[] = [];
 
-  /** `hashes`: how many there are. */
+  /** `hashes` is the number of distinct hash values. */
   constructor(hashes: number) {
     this.hashes = hashes;
     this.arena.beginGroup(0);
@@ -53,7 +53,7 @@ class Keys {
 }
 
 describe('key table', () => {
-  it('finds each version of each key, whatever was added and taken out again, with few hashes or many', {
+  it('finds each version of each key after any additions and removals, with few or many hash collisions', {
     tags: 'thorough',
   }, () => {
     const step = fc.oneof(
@@ -74,7 +74,7 @@ describe('key table', () => {
     );
   });
 
-  it('grows past its first slots and shrinks back to nothing', () => {
+  it('grows beyond its initial size, and is empty after all entries are removed', () => {
     const keys = new Keys(7);
     for (let i = 0; i < 600; i++) keys.add(String(i));
     keys.expectAsList();
@@ -92,7 +92,7 @@ describe('ordered entries', () => {
     return walk.next();
   };
 
-  it('answer as a sorted array does, however additions, removals and questions mix', () => {
+  it('behave like a sorted array under any mix of additions, removals and seeks', () => {
     const step = fc.oneof(
       fc.record({ add: fc.array(name, { maxLength: 600 }) }),
       fc.record({ remove: fc.nat(400) }),
@@ -134,7 +134,7 @@ describe('ordered entries', () => {
     );
   });
 
-  it('take many keys behind all others without looking for the place of each', () => {
+  it('append many keys that follow all others without searching for the position of each', () => {
     const arena = new EntryArena(new SlabPool(4096, 0));
     arena.beginGroup(0);
     const order = new OrderedEntries(arena);

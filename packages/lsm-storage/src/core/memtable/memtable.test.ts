@@ -40,7 +40,7 @@ function add(memtable: Memtable, each: Write): number {
   return memtable.add(value === undefined ? KIND_TOMBSTONE : KIND_PUT, name, hashKey(name), NONE, 0, value);
 }
 
-/** What the writes up to a sequence come to for a key, in the memtable's own words. */
+/** The model of `Memtable.find`: the state of a key after the writes up to a sequence. */
 function modelFind(
   writes: readonly Write[],
   name: string,
@@ -79,7 +79,7 @@ function expectAsModel(memtable: Memtable, writes: readonly Write[], upTo: numbe
     for (; cursor.current !== undefined; cursor.advance()) {
       const { key: at, value } = cursor.current;
       const found = value instanceof Uint8Array ? `put ${text(value)}` : 'tombstone';
-      // Of the keys that a range deleted, some are told.
+      // The cursor reports only some of the keys that a range deleted, as tombstones.
       if (modelFind(writes, text(at), upTo) === RANGE_DELETED) expect(found).toBe('tombstone');
       else seen.push([text(at), found]);
     }
@@ -92,7 +92,7 @@ function expectAsModel(memtable: Memtable, writes: readonly Write[], upTo: numbe
 }
 
 describe('memtable', () => {
-  it('answers as of any sequence as the list of writes does, also below its first', () => {
+  it('agrees with a list of writes as of any sequence, even one below its first', () => {
     fc.assert(
       fc.property(fc.array(write, { maxLength: 40 }), fc.nat(50), (writes, until) => {
         const memtable = newMemtable();
@@ -108,7 +108,9 @@ describe('memtable', () => {
     );
   });
 
-  it('forgets its last entries, ranges too, and goes on as if they had never been', { tags: 'thorough' }, () => {
+  it('truncate() discards the last entries and range tombstones, as if they were never written', {
+    tags: 'thorough',
+  }, () => {
     const round = fc.record({ more: fc.array(write, { maxLength: 30 }), forgotten: fc.nat(30) });
     fc.assert(
       fc.property(fc.array(round, { maxLength: 6 }), (rounds) => {
@@ -129,7 +131,7 @@ describe('memtable', () => {
     );
   });
 
-  it('has nothing to forget behind its last entry', () => {
+  it('truncate() beyond the last entry does nothing', () => {
     const memtable = newMemtable();
     memtable.beginGroup(HEADER);
     add(memtable, { type: 'put', key: 'a', value: 'v' });
@@ -138,7 +140,7 @@ describe('memtable', () => {
     expect([memtable.size, memtable.lastSequence]).toEqual([1, FIRST]);
   });
 
-  it('is what its log says: the parts of its groups, taken over, make the same memtable', () => {
+  it('adopt() rebuilds the same memtable from the logged groups', () => {
     fc.assert(
       fc.property(fc.array(fc.array(write, { minLength: 1, maxLength: 10 }), { maxLength: 6 }), (groups) => {
         const memtable = newMemtable();
@@ -155,7 +157,7 @@ describe('memtable', () => {
     );
   });
 
-  it('numbers from another sequence while it is empty', () => {
+  it('rebase() changes the first sequence of an empty memtable', () => {
     const memtable = newMemtable();
     memtable.rebase(7);
     expect([memtable.firstSequence, memtable.lastSequence]).toEqual([7, 6]);
@@ -164,7 +166,7 @@ describe('memtable', () => {
     expect(find(memtable, 'a', 7)).toBe('put v');
   });
 
-  it('lets a cursor go on while it grows, without showing what is newer', () => {
+  it('keeps a cursor valid while it grows, and hides newer entries from that cursor', () => {
     const memtable = newMemtable();
     const put = (name: string): number => add(memtable, { type: 'put', key: name, value: name });
     memtable.beginGroup(HEADER);
@@ -177,7 +179,7 @@ describe('memtable', () => {
     expect(seen).toEqual(['b', 'd', 'f']);
   });
 
-  it('counts what was written towards its size, and gives its slabs back when it is released', () => {
+  it('counts written bytes towards its size, and release() returns its slabs to the pool', () => {
     const pool = new SlabPool(256, 1024);
     const memtable = new Memtable(pool, 1);
     memtable.beginGroup(HEADER);

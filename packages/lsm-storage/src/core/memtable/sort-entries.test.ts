@@ -15,7 +15,7 @@ function sorted(keys: readonly Uint8Array[]): Uint8Array[] {
   return [...sortEntries(arena, numbers)].map((entry) => arena.key(entry).slice());
 }
 
-/** Few letters, zero among them, so that prefixes, equal heads and keys that end within them are common. */
+/** A small alphabet that includes zero, so that shared prefixes, equal heads and keys shorter than a head are common. */
 const tail = fc.uint8Array({ max: 3, maxLength: 14 });
 const wide = fc.uint8Array({ maxLength: 12 });
 
@@ -23,7 +23,7 @@ describe('sorting entries by key', () => {
   it.each([
     ['few', 0, 100],
     ['many', 600, 900],
-  ])('puts %s keys in byte order, whatever they have in common', { tags: 'thorough' }, (_, minLength, maxLength) => {
+  ])('sorts %s keys in byte order, with any common prefix', { tags: 'thorough' }, (_, minLength, maxLength) => {
     const drawn = fc.uniqueArray(fc.oneof(tail, wide), {
       minLength,
       maxLength,
@@ -39,7 +39,7 @@ describe('sorting entries by key', () => {
     );
   });
 
-  it('holds for heads that use all bits', { tags: 'thorough' }, () => {
+  it('sorts keys whose four-byte heads use all 32 bits', { tags: 'thorough' }, () => {
     const keys = Array.from({ length: 70_000 }, (_, i) => {
       const hash = Math.imul(i + 1, 0x9e3779b1) >>> 0;
       return Uint8Array.of(hash >>> 24, hash >>> 16, hash >>> 8, hash, i >>> 8, i);

@@ -15,7 +15,7 @@ export interface RunPlan {
   readonly separateBytes: number;
   readonly firstSequence: number;
   readonly lastSequence: number;
-  /** Makes the file a fragment, which has the outcome of its sequences for these keys only. Default: a whole run. */
+  /** Makes the file a fragment, which holds the merged result of its sequences for these keys only. Default: a whole run. */
   readonly window?: KeyRange | undefined;
 }
 

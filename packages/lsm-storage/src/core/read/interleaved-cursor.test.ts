@@ -12,7 +12,7 @@ const interleave = (low: string, high: string) => ({
 const keyOf = (number: number): string => `${'abcde'[number % 5]}${String(number).padStart(2, '0')}`;
 
 describe('interleaved ranges', () => {
-  it('give the live entries in the order of their keys without the head, from memtables and runs', {
+  it('return the live entries of memtables and runs, ordered by their keys without the head', {
     tags: 'thorough',
   }, async () => {
     const step = fc.record({ number: fc.nat({ max: 59 }), kind: fc.nat({ max: 11 }) });
@@ -54,7 +54,7 @@ describe('interleaved ranges', () => {
     );
   });
 
-  it('count skipped tombstones over all ranges, find their first blocks in the cache, and refuse seek', async () => {
+  it('count skipped tombstones across all ranges, cache their first blocks, and reject seek()', async () => {
     await using engine = await openOn(new CrashableFileSystem());
     for (let number = 0; number < 60; number++) await engine.put(bytes(keyOf(number)), bytes('value'));
     await engine.flush();

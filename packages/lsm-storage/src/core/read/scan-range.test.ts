@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { compareBytes } from '../base/bytes.ts';
 import { boundsOf } from './scan-range.ts';
 
-/** Few bytes, the extremes among them, so that keys and bounds meet; as Buffers, whose `slice` shares. */
+/** A small alphabet with 0 and 0xff, so that keys often equal bounds. They are Buffers, whose `slice` does not copy. */
 const bytes = fc.array(fc.constantFrom(0, 1, 0x61, 0xfe, 0xff), { maxLength: 4 }).map((list) => Buffer.from(list));
 
 it('a range is scanned forward if an untyped caller passes null for `reverse`', () => {
@@ -11,7 +11,7 @@ it('a range is scanned forward if an untyped caller passes null for `reverse`', 
 });
 
 describe('a range with a prefix', () => {
-  it('holds the keys that begin with it, and leaves the bytes of the caller as they are', () => {
+  it("contains exactly the keys that begin with the prefix, and does not change the caller's bytes", () => {
     fc.assert(
       fc.property(bytes, bytes, (prefix, key) => {
         const asked = Buffer.from(prefix);

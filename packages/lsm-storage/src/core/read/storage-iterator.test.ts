@@ -1,4 +1,7 @@
-/** Stepping asynchronously: the same entries as within the call, read off the calling thread, and not into the cache. */
+/**
+ * Asynchronous iteration must return the same entries as synchronous iteration, read off the calling thread, and not
+ * fill the cache.
+ */
 
 import fc from 'fast-check';
 import { afterEach, describe, expect, it } from 'vitest';
@@ -14,10 +17,10 @@ const OPTIONS = { blockBytes: 256, separateBytes: 100, scaling: 8 };
 const COUNT = 120;
 
 const key = (i: number): Uint8Array => bytes(`key${String(i).padStart(3, '0')}`);
-/** Small ones, and, every third, one that is kept apart. */
+/** Every third value is large enough for a value file. The others are small. */
 const value = (i: number, version: number): Uint8Array => bytes(`${version}: value ${i}`.repeat(i % 3 === 0 ? 20 : 1));
 
-/** Three cold runs that know some keys twice, a range tombstone, deleted keys, and a memtable. */
+/** Builds a disk with three runs that share some keys, a range tombstone, deleted keys, and one unflushed write. */
 async function coldDisk(): Promise<CrashableFileSystem> {
   const disk = new CrashableFileSystem();
   const engine = await openOn(disk, OPTIONS);
@@ -71,7 +74,7 @@ afterEach(async () => {
 });
 
 describe('an iterator', () => {
-  it('reads no block of a run all of whose keys lie behind its end, in either direction', async () => {
+  it('reads no block of a run whose keys all lie past the end of the scan, in either direction', async () => {
     const { engine, counted } = await cold(0);
     for (const range of [{ lt: bytes('key') }, { gte: bytes('kez'), reverse: true }]) {
       counted.sync = 0;
@@ -82,7 +85,7 @@ describe('an iterator', () => {
 });
 
 describe('an iterator that steps asynchronously', () => {
-  it('returns the same as a synchronous one, in batches of any size, from any bounds, after any seek', async () => {
+  it('returns the same entries as a synchronous iterator, for any batch size, bounds and seek', async () => {
     const { engine, counted } = await cold(0);
     const index = fc.nat(COUNT);
     const ranges = fc.record(
@@ -173,7 +176,7 @@ describe('an iterator that steps asynchronously', () => {
     expect(reads).toBe(2);
   });
 
-  it('answers what is in memory synchronously', async () => {
+  it('returns cached entries synchronously', async () => {
     const { engine } = await cold();
     await engine.compact();
     for (let i = 0; i < COUNT; i++) engine.getSync(key(i));
@@ -185,7 +188,7 @@ describe('an iterator that steps asynchronously', () => {
     expect(iterator.take()).toBeUndefined();
   });
 
-  it('pins what it reads, even during a compaction or a close', async () => {
+  it('keeps its files open during a read, even if they are compacted or the iterator is closed', async () => {
     const { engine, counted } = await cold(0);
     const expected = shown([...engine.scan()]);
     const whole = engine.iterator();
@@ -205,7 +208,7 @@ describe('an iterator that steps asynchronously', () => {
     expect(counted.held).toMatchObject({ closedUnderRead: [], readsOfClosed: [] });
   });
 
-  it('takes one step at a time, and ends with the engine', async () => {
+  it('rejects a second step while one is pending, and fails with CLOSED when the engine closes', async () => {
     const { engine, counted } = await cold(0);
     const iterator = engine.iterator();
     counted.held.hold();
@@ -235,7 +238,7 @@ describe('an iterator that steps asynchronously', () => {
     expect(shown(await iterator.takeMany(1000))).toEqual(expected);
   });
 
-  it('closes when its loop is left', async () => {
+  it('closes when a `for await` loop is left', async () => {
     const { engine } = await cold();
     const iterator = engine.iterator();
     for await (const entry of iterator) {

@@ -70,7 +70,7 @@ export class StorageIterator implements IterableIterator<KeyedEntry>, AsyncItera
   readonly #tombstones: boolean;
   readonly #landmarks: number;
   readonly #passes: IteratorOptions['passes'];
-  /** True if keys that are passed take no new memory. The skipping of tombstones keeps keys, so it excludes this. */
+  /** True if keys that `passes` skips need no new memory. It requires `tombstones`, because the skip tracker keeps keys. */
   readonly #lends: boolean;
   readonly #interleave: Interleaving | undefined;
   readonly #start: CursorStart;
@@ -105,7 +105,10 @@ export class StorageIterator implements IterableIterator<KeyedEntry>, AsyncItera
     source.version.retain();
   }
 
-  /** The deleted and expired entries that it has read so far, returned or not. A stretch that it knows to be empty is not read. */
+  /**
+   * The number of deleted and expired entries read so far, returned or not. Stretches that are known to be empty are
+   * not read.
+   */
   get tombstonesSeen(): number {
     return this.#tombstonesSeen;
   }

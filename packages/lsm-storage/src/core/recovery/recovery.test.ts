@@ -14,7 +14,7 @@ const SEGMENTS: StorageOptions = { memtableBytes: 1 << 20 };
 const POINT_IN_TIME: StorageOptions = { ...SEGMENTS, recovery: 'point-in-time' };
 const SEAL_BYTES = 32;
 
-/** Of each opening of {@link crashedDisk}, and so of each of its segments. */
+/** The number of writes in each opening of {@link crashedDisk}, and so in each of its segments. */
 const WRITES = 8;
 
 /** A disk with `count` acknowledged writes in several segments, the newest as a crash leaves it: not sealed. */
@@ -34,7 +34,7 @@ async function segmentsOf(disk: CrashableFileSystem): Promise<string[]> {
   return segmentNumbers(await disk.list('')).map(segmentFileName);
 }
 
-/** What a crash may leave of a file that was being written. */
+/** Returns a partial file header, as a crash may leave it. */
 function begun(kind: FileKind): Uint8Array {
   return encodeFileHeader(kind, 1).subarray(0, 7);
 }
@@ -46,7 +46,7 @@ function flip(disk: CrashableFileSystem, path: string, at: number): void {
 }
 
 describe('recovery of the log', () => {
-  it('cuts a torn tail off, once, and syncs before it goes on', async () => {
+  it('truncates a torn tail once, and syncs the segment before it continues', async () => {
     const disk = await crashedDisk(30);
     const last = (await segmentsOf(disk)).at(-1)!;
     const written = withoutRoom(disk.contents(last));
@@ -68,11 +68,11 @@ describe('recovery of the log', () => {
     await again.close();
   });
 
-  it('removes a last segment that never began, and uses its number again', async () => {
+  it('removes a last segment without a complete header, and reuses its number', async () => {
     for (const torn of [new Uint8Array(0), new Uint8Array(10), new Uint8Array(500)]) {
       const disk = await crashedDisk(5);
       const last = (await segmentsOf(disk)).at(-1)!;
-      // As it is once the next one may begin.
+      // A segment loses its preallocated zeros before the next segment begins.
       disk.place(last, withoutRoom(disk.contents(last)));
       const next = segmentFileName(segmentNumbers(await disk.list('')).at(-1)! + 1);
       disk.place(next, torn);
@@ -85,7 +85,7 @@ describe('recovery of the log', () => {
     }
   });
 
-  it('refuses damage before valid data, naming file, place and kind', async () => {
+  it('rejects damage before valid data, and reports the file, the offset and the fault', async () => {
     const disk = await crashedDisk(30);
     const segments = await segmentsOf(disk);
     const newest = segments.at(-1)!;
@@ -102,7 +102,7 @@ describe('recovery of the log', () => {
     await expect(openOn(disk, SEGMENTS)).rejects.toMatchObject({ code: 'CORRUPTION', file: segments[0] });
   });
 
-  it('refuses an older segment that ends in zeros, also when nothing was written after it', async () => {
+  it('rejects an older segment that ends in zeros, even if the next segment is empty', async () => {
     const disk = await crashedDisk(8);
     const segment = (await segmentsOf(disk))[0]!;
     const engine = await openOn(disk, SEGMENTS);
@@ -116,7 +116,7 @@ describe('recovery of the log', () => {
     await engine.close();
   });
 
-  it('refuses a missing segment, wherever it is missing', async () => {
+  it('rejects a log with a missing segment, at its start or in its middle', async () => {
     for (const index of [0, 1, 2]) {
       const disk = await crashedDisk(60);
       const segments = await segmentsOf(disk);
@@ -129,7 +129,7 @@ describe('recovery of the log', () => {
     }
   });
 
-  it('refuses an older segment cut at the end of a frame: the sequences show the gap', async () => {
+  it('rejects an older segment that is truncated at a frame boundary, because of the gap in the sequences', async () => {
     const disk = await crashedDisk(30);
     const [first, second] = await segmentsOf(disk);
     const contents = disk.contents(first!);
@@ -143,7 +143,7 @@ describe('recovery of the log', () => {
     });
   });
 
-  it('refuses when the log is gone that the manifest still counts on', async () => {
+  it('rejects a store whose manifest needs a log that is missing', async () => {
     const disk = await crashedDisk(30);
     const engine = await openOn(disk, SEGMENTS);
     await engine.flush();
@@ -152,7 +152,7 @@ describe('recovery of the log', () => {
     await expect(openOn(disk, SEGMENTS)).rejects.toMatchObject({ what: 'the segment is missing' });
   });
 
-  it('refuses a lost manifest rather than remove the runs that it named', async () => {
+  it('rejects a store without its manifest, instead of removing the runs as orphans', async () => {
     const disk = await crashedDisk(30);
     const engine = await openOn(disk, SEGMENTS);
     await engine.flush();
@@ -168,7 +168,7 @@ describe('recovery of the log', () => {
     }
   });
 
-  it('refuses a lost manifest beside the whole log, in either mode, and says how to build a new one', async () => {
+  it('rejects a complete log without a manifest in both recovery modes, and points to repairStorage', async () => {
     const disk = await crashedDisk(5);
     await disk.remove('manifest.db');
     const what = expect.stringContaining('repairStorage') as string;
@@ -177,7 +177,7 @@ describe('recovery of the log', () => {
     }
   });
 
-  it('refuses an emptied manifest beside a later log, in either mode, and leaves every file as it is', async () => {
+  it('rejects a new manifest beside a later log in both recovery modes, and removes no file', async () => {
     const disk = await crashedDisk(30);
     let engine = await openOn(disk, { ...SEGMENTS, separateBytes: 40 });
     await engine.flush();
@@ -198,7 +198,7 @@ describe('recovery of the log', () => {
     }
   });
 
-  it('removes what an unfinished first flush left beside the log that holds all of it', async () => {
+  it('removes the files of an unfinished first flush, whose entries are all in the log', async () => {
     const disk = await crashedDisk(5);
     disk.place('0000000001.run', begun('kv-run'));
     disk.place('0000000002.values', begun('kv-val'));
@@ -207,7 +207,7 @@ describe('recovery of the log', () => {
     await engine.close();
   });
 
-  it('refuses another version of the log, naming both', async () => {
+  it('rejects another format version of the log, and names both versions', async () => {
     const disk = await crashedDisk(5);
     const [segment] = await segmentsOf(disk);
     for (const version of [1, 3]) {
@@ -237,8 +237,8 @@ describe('recovery of the log', () => {
   });
 });
 
-describe('recovery after the end of a process', () => {
-  /** A disk on which a process ended after the write of a group and before its sync: the bytes are there, for now. */
+describe('recovery after a process crash', () => {
+  /** Simulates a process that died between the write of a group and its sync: the bytes are readable but not durable. */
   async function killedDisk(options: StorageOptions): Promise<CrashableFileSystem> {
     const disk = new CrashableFileSystem();
     const syncs = new HeldSyncs();
@@ -254,7 +254,7 @@ describe('recovery after the end of a process', () => {
   }
 
   it.each(['group', 'none'] as const)(
-    '%s: makes durable what it found, before anything is built on it',
+    '%s: makes the replayed writes durable before it accepts new ones',
     async (durability) => {
       const options: StorageOptions = { ...SEGMENTS, durability };
       const disk = await killedDisk(options);
@@ -264,7 +264,8 @@ describe('recovery after the end of a process', () => {
       for (const keeps of [true, false]) {
         const again = await openOn(disk.surviving(new Survival(() => keeps)), options);
         const found = [...contentsOf(again).keys()];
-        // What was found once is found again; what came after it is there if groups are synced, or by chance.
+        // Recovered writes must survive. The later write survives if groups are synced, or if the disk happens to keep
+        // it.
         const whole = keeps || durability === 'group';
         expect(found).toEqual(whole ? ['after', 'before', 'written'] : ['before', 'written']);
         await again.close();
@@ -276,7 +277,7 @@ describe('recovery after the end of a process', () => {
 describe('recovery of a log whose groups were not synced one by one', () => {
   const UNSYNCED: StorageOptions = { ...SEGMENTS, durability: 'none' };
 
-  it('takes a tear in the newest segment for its end, also before valid frames', async () => {
+  it('treats a broken frame in the newest segment as the end of the log, even if valid frames follow', async () => {
     const disk = await crashedDisk(30, UNSYNCED);
     const newest = (await segmentsOf(disk)).at(-1)!;
     flip(disk, newest, 30);
@@ -286,7 +287,7 @@ describe('recovery of a log whose groups were not synced one by one', () => {
     await engine.close();
   });
 
-  it('refuses damage in a segment that was sealed, which was synced whole before the next one began', async () => {
+  it('rejects damage in a sealed segment, which was fully synced before the next one began', async () => {
     const disk = await crashedDisk(30, UNSYNCED);
     const [first] = await segmentsOf(disk);
     flip(disk, first!, 200);
@@ -295,7 +296,7 @@ describe('recovery of a log whose groups were not synced one by one', () => {
 });
 
 describe('point-in-time recovery', () => {
-  it('keeps what comes before the damage, sets the rest aside, and goes on from there', async () => {
+  it('keeps the writes before the damage, sets the rest aside, and accepts new writes', async () => {
     const disk = await crashedDisk(60);
     const segments = await segmentsOf(disk);
     const before = segments.map((segment) => disk.contents(segment));
@@ -318,7 +319,7 @@ describe('point-in-time recovery', () => {
     await again.close();
   });
 
-  it('goes on after any segment is damaged at its header or missing, and opens normally afterwards', {
+  it('recovers from a damaged header or a missing file of any segment, and the store then opens normally', {
     tags: 'thorough',
   }, async () => {
     const count = (await segmentsOf(await crashedDisk(40))).length;
@@ -341,7 +342,7 @@ describe('point-in-time recovery', () => {
     }
   });
 
-  it('sets aside what the manifest does not name, and never removes it', async () => {
+  it('sets aside a run that the manifest does not list, and never removes it', async () => {
     const disk = await crashedDisk(30);
     const run = begun('kv-run');
     disk.place('0000000001.run', run);
@@ -355,7 +356,7 @@ describe('point-in-time recovery', () => {
     expect(disk.contents('0000000001.run.1.lost')).toEqual(run);
   });
 
-  it('cut short by a crash at any call can be done again', { tags: 'thorough' }, async () => {
+  it('can be repeated after a power loss at any disk call', { tags: 'thorough' }, async () => {
     const damaged = await crashedDisk(40);
     damaged.place('0000000001.run', Uint8Array.of(1, 2, 3));
     const segments = await segmentsOf(damaged);

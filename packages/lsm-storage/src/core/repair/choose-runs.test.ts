@@ -14,26 +14,26 @@ function chosen(runs: readonly FoundRun[]): Record<'live' | 'superseded' | 'misf
   return { live: numbers(live), superseded: numbers(superseded), misfits: numbers(misfits) };
 }
 
-describe('choosing among runs', () => {
-  it('takes all that do not overlap, with gaps and without', () => {
+describe('chooseRuns', () => {
+  it('keeps all runs whose sequences do not overlap, with or without gaps', () => {
     const runs = [found(1, 1, 10), found(2, 11, 20), found(5, 31, 40)];
     expect(chosen(runs)).toEqual({ live: [1, 2, 5], superseded: [], misfits: [] });
   });
 
-  it('takes the outcome of a compaction, however many of its inputs are left', () => {
+  it('prefers the output of a compaction to its remaining inputs', () => {
     const runs = [found(1, 1, 10), found(3, 21, 30), found(4, 1, 30), found(5, 31, 40)];
     expect(chosen(runs)).toEqual({ live: [4, 5], superseded: [1, 3], misfits: [] });
   });
 
-  it('takes the newer of two of the same sequences', () => {
+  it('prefers the newer of two runs with the same sequences', () => {
     expect(chosen([found(1, 1, 10), found(2, 1, 10)])).toEqual({ live: [2], superseded: [1], misfits: [] });
   });
 
-  it('takes the one that lacks nothing of two of the same sequences', () => {
+  it('prefers the complete one of two runs with the same sequences', () => {
     expect(chosen([found(1, 1, 10), found(2, 1, 10, false)])).toEqual({ live: [1], superseded: [2], misfits: [] });
   });
 
-  it('takes all inputs rather than an outcome that lacks values', () => {
+  it('prefers a complete set of inputs to an output that lacks value files', () => {
     const inputs = [found(1, 1, 10), found(2, 11, 20)];
     expect(chosen([...inputs, found(3, 1, 20, false)])).toEqual({ live: [1, 2], superseded: [3], misfits: [] });
     expect(chosen([inputs[1]!, found(3, 1, 20, false)])).toEqual({ live: [3], superseded: [2], misfits: [] });
@@ -45,7 +45,7 @@ describe('choosing among runs', () => {
     });
   });
 
-  it('never takes two that overlap', () => {
+  it('never keeps two runs whose sequences overlap', () => {
     expect(chosen([found(1, 1, 10), found(2, 8, 30)])).toEqual({ live: [2], superseded: [], misfits: [1] });
     const run = fc.tuple(fc.integer({ min: 1, max: 20 }), fc.nat(20), fc.boolean());
     fc.assert(
@@ -61,8 +61,9 @@ describe('choosing among runs', () => {
     );
   });
 
-  it('takes every sequence that any complete run has, where compactions alone made the runs', () => {
-    // Inputs of one row, then outcomes that each cover some neighbours; a crash may have left the last one without values.
+  it('covers every sequence with complete runs, after any series of compactions', () => {
+    // Ten consecutive inputs, then outputs that each merge some neighbours. A crash may leave the last output without
+    // its values.
     const merge = fc.tuple(fc.nat(9), fc.integer({ min: 1, max: 4 }));
     fc.assert(
       fc.property(fc.array(merge, { maxLength: 4 }), fc.boolean(), (drawn, crashed) => {

@@ -1,4 +1,4 @@
-/** Cutting damage out of a store that is read, written, merged and crashed meanwhile. */
+/** Tests cutOut() while the store is read, written, compacted and crashed. */
 // @module-tag thorough
 
 import { describe, expect, it } from 'vitest';
@@ -26,7 +26,7 @@ import type { Loss } from './losses.ts';
 
 const HEADER = 8;
 
-/** Nothing is done before it is given up. */
+/** Jobs that never finish: each waits until it is cancelled. */
 const LASTING: Jobs = {
   run: async (_job, control) => {
     while (!control.cancelled()) await turns();
@@ -47,7 +47,7 @@ async function openRotten(layers: Layers, path: string, block = 2): Promise<Rott
   return { disk, engine, loss: await engine.lossOf(path) };
 }
 
-/** Reads each key one by one: what is there is right, or it is refused. Returns how many were refused. */
+/** Reads each key, and expects the right value or a `CORRUPTION` error. Returns the number of errors. */
 function expectRightOrRefused(store: StoreReads, contents: ReadonlyMap<string, string>): number {
   let refused = 0;
   for (const [key, value] of contents) {
@@ -62,7 +62,7 @@ function expectRightOrRefused(store: StoreReads, contents: ReadonlyMap<string, s
 }
 
 describe('while damage is cut out', () => {
-  it('snapshots and iterators of before read what they did, or say that it is damaged', async () => {
+  it('earlier snapshots and iterators return the same values as before, or report the corruption', async () => {
     const layers = await layeredStore();
     for (const path of [layers.run, layers.values]) {
       const { disk, engine, loss } = await openRotten(layers, path);
@@ -88,7 +88,7 @@ describe('while damage is cut out', () => {
     }
   });
 
-  it('what is written after the loss was found stays, also what is flushed meanwhile', async () => {
+  it('writes made after lossOf() survive, even if they are flushed meanwhile', async () => {
     const layers = await layeredStore();
     const { engine, loss } = await openRotten(layers, layers.run);
     const lost = [...layers.middle.keys()].filter((key) => coversKey(loss.ranges, bytes(key)));
@@ -108,7 +108,7 @@ describe('while damage is cut out', () => {
     await engine.close();
   });
 
-  it('compactions wait, and those that the damage made fail go on afterwards', async () => {
+  it('compactions wait, and one that failed on the damage succeeds afterwards', async () => {
     const layers = await layeredStore();
     const { engine, loss } = await openRotten(layers, layers.run);
     await expect(engine.compact()).rejects.toMatchObject({ file: layers.run });
@@ -125,7 +125,7 @@ describe('while damage is cut out', () => {
     await engine.close();
   });
 
-  it('closing ends it, and nothing has changed', async () => {
+  it('close() cancels lossOf() and cutOut(), and the damaged file stays', async () => {
     const layers = await layeredStore();
     const clock = new ManualClock();
     const { disk, engine } = await openLayers(layers, { clock, jobs: LASTING });
@@ -144,12 +144,12 @@ describe('while damage is cut out', () => {
   });
 });
 
-describe('cutting out is refused', () => {
-  it('where the run was compacted away, which changes nothing', async () => {
+describe('cutOut is refused', () => {
+  it('with NOT_FOUND if the run was compacted away, and changes no file', async () => {
     const layers = await layeredStore();
     const { disk, engine, loss } = await openRotten(layers, layers.values);
     expect(loss.ranges).toHaveLength(1);
-    // A merge reads no values: the damaged one goes on, in another run.
+    // A merge reads no values, so the new run points to the damaged value too.
     await engine.compactRange(bytes('key00'), undefined);
     const files = await disk.list('');
     await expect(engine.cutOut(loss)).rejects.toMatchObject({
@@ -166,7 +166,7 @@ describe('cutting out is refused', () => {
     await engine.close();
   });
 
-  it('where there is damage beside the loss, which changes nothing', async () => {
+  it('with CORRUPTION if there is damage outside the loss, and changes no file', async () => {
     const layers = await layeredStore();
     for (const [path, beside] of [
       [layers.run, 4],
@@ -188,7 +188,7 @@ describe('cutting out is refused', () => {
     }
   });
 
-  it('of a store that is opened for reading, which still tells the loss', async () => {
+  it('by a read-only store, although lossOf() works there', async () => {
     const layers = await layeredStore();
     const { disk, engine } = await openLayers(layers, {}, { readOnly: true });
     await corruptInPlace(disk, layers.run, (await blocksOf(disk, layers.run))[2]!.at + HEADER);
@@ -198,7 +198,7 @@ describe('cutting out is refused', () => {
     await engine.close();
   });
 
-  it('of files that hold no keys to cut out, and does nothing where nothing is damaged', async () => {
+  it('already by lossOf() for the log or manifest, and does nothing for an intact or unknown file', async () => {
     const layers = await layeredStore();
     const { disk, engine } = await openLayers(layers);
     const [segment = ''] = await filesOf(disk, '.log');
@@ -218,46 +218,49 @@ describe('cutting out is refused', () => {
 });
 
 describe('a crash while damage is cut out', () => {
-  it.each(['run', 'values'] as const)('of the %s leaves the damaged run or the new one', async (which) => {
-    const layers = await layeredStore();
-    const path = layers[which];
-    const outcomes = { before: 0, after: 0 };
-    for (let call = 1, last = false; !last; call++) {
-      const { disk, engine, loss } = await openRotten(layers, path);
-      const after = contentsWithout(layers, loss.ranges);
-      let calls = 0;
-      let found: CrashableFileSystem | undefined;
-      disk.observe(() => {
-        if (++calls === call) found = disk.afterPowerLoss(seededRandom(call));
-        return undefined;
-      });
-      await engine.cutOut(loss);
-      disk.observe(undefined);
-      await engine.close();
-      last = found === undefined;
-      const again = await openOn(found ?? disk, FILLED_OPTIONS);
-      const damaged = (await again.verify()).damage.map(({ file }) => file);
-      if (damaged.length > 0) {
-        outcomes.before++;
-        expect(damaged).toEqual([path]);
-        expect(expectRightOrRefused(again, layers.contents)).toBeGreaterThan(0);
-        // What was begun is taken up where it was.
-        const anew = await again.lossOf(path);
-        expect(anew.ranges).toEqual(loss.ranges);
-        await again.cutOut(anew);
-      } else outcomes.after++;
-      expect(sameContents(contentsOf(again), after)).toBe(true);
-      const { runs, valueFiles } = again.stats();
-      await again.settled();
-      expect(await filesOf(found ?? disk, '.run')).toHaveLength(runs);
-      expect(await filesOf(found ?? disk, '.values')).toHaveLength(valueFiles);
-      await again.close();
-    }
-    expect(outcomes.before).toBeGreaterThan(5);
-    expect(outcomes.after).toBeGreaterThan(1);
-  });
+  it.each(['run', 'values'] as const)(
+    'of the %s leaves either the damaged file or the rewritten run',
+    async (which) => {
+      const layers = await layeredStore();
+      const path = layers[which];
+      const outcomes = { before: 0, after: 0 };
+      for (let call = 1, last = false; !last; call++) {
+        const { disk, engine, loss } = await openRotten(layers, path);
+        const after = contentsWithout(layers, loss.ranges);
+        let calls = 0;
+        let found: CrashableFileSystem | undefined;
+        disk.observe(() => {
+          if (++calls === call) found = disk.afterPowerLoss(seededRandom(call));
+          return undefined;
+        });
+        await engine.cutOut(loss);
+        disk.observe(undefined);
+        await engine.close();
+        last = found === undefined;
+        const again = await openOn(found ?? disk, FILLED_OPTIONS);
+        const damaged = (await again.verify()).damage.map(({ file }) => file);
+        if (damaged.length > 0) {
+          outcomes.before++;
+          expect(damaged).toEqual([path]);
+          expect(expectRightOrRefused(again, layers.contents)).toBeGreaterThan(0);
+          // The interrupted cut-out can be repeated, and finds the same loss.
+          const anew = await again.lossOf(path);
+          expect(anew.ranges).toEqual(loss.ranges);
+          await again.cutOut(anew);
+        } else outcomes.after++;
+        expect(sameContents(contentsOf(again), after)).toBe(true);
+        const { runs, valueFiles } = again.stats();
+        await again.settled();
+        expect(await filesOf(found ?? disk, '.run')).toHaveLength(runs);
+        expect(await filesOf(found ?? disk, '.values')).toHaveLength(valueFiles);
+        await again.close();
+      }
+      expect(outcomes.before).toBeGreaterThan(5);
+      expect(outcomes.after).toBeGreaterThan(1);
+    },
+  );
 
-  it('or a failing call leaves the damaged run, and it can be done again', async () => {
+  it('or a failed disk call leaves the damaged file, and cutOut can be retried', async () => {
     const layers = await layeredStore();
     let failed = 0;
     for (let call = 1, last = false; !last; call++) {

@@ -1,6 +1,6 @@
 /**
- * Random stores, in which a random bit of a run or a value file flips: what is outside of the loss is as it should be; of
- * what is inside there is nothing or the newest there was, and never something older.
+ * Flips a random bit in a run or value file of random stores. Keys outside the loss must be intact. A key inside it
+ * must be absent or have its newest value, never an older one.
  */
 // @module-tag thorough
 
@@ -37,7 +37,7 @@ const step: fc.Arbitrary<Step> = fc.oneof(
 
 const harm = fc.record({ file: fc.nat(), byte: fc.nat(), bit: fc.nat({ max: 7 }) });
 
-/** What a key held last: a value, or that it was deleted; and before which flush. */
+/** The last value of a key, or `undefined` if it was deleted, and the number of flushes before that write. */
 interface Newest {
   readonly value: string | undefined;
   readonly flush: number;
@@ -97,12 +97,12 @@ async function flip(disk: CrashableFileSystem, path: string, at: number, bit: nu
   await file.close();
 }
 
-/** Of what a damaged run points to nothing can be told. */
+/** Sorts runs first, because the loss of a value file cannot be found while a run that points to it is damaged. */
 function runsFirst(left: string, right: string): number {
   return Number(right.endsWith('.run')) - Number(left.endsWith('.run'));
 }
 
-/** As a caller does it: a merge that reads no values may come between. */
+/** Cuts the damage out as a caller would: it retries if a merge has replaced the run in between. */
 async function heal(engine: StorageEngine, path: string): Promise<Loss> {
   for (;;) {
     const loss = await engine.lossOf(path);
@@ -112,8 +112,8 @@ async function heal(engine: StorageEngine, path: string): Promise<Loss> {
   }
 }
 
-describe('cutting damage out of any store', { timeout: soak.timeout }, () => {
-  it('loses what it says, and brings nothing back', async () => {
+describe('cutOut on random stores', { timeout: soak.timeout }, () => {
+  it('loses only keys in the reported ranges, and restores no older value', async () => {
     let cut = 0;
     let keysLost = 0;
     await fc.assert(

@@ -19,7 +19,7 @@ interface Damaged {
   readonly engine: StorageEngine;
 }
 
-/** Rots one byte in each of these blocks of a file under a store that is open; negative numbers count from the end. */
+/** Opens the store and corrupts one byte in each of these blocks of a file. Negative numbers count from the end. */
 async function openRotten(layers: Layers, path: string, blocks: readonly number[], byte: number): Promise<Damaged> {
   const opened = await openLayers(layers);
   const found = await blocksOf(opened.disk, path);
@@ -30,7 +30,7 @@ async function openRotten(layers: Layers, path: string, blocks: readonly number[
   return opened;
 }
 
-/** The keys that reading refuses, all of them for that file. */
+/** Returns the keys whose reads fail. Each error must be a corruption of `path`. */
 function refused(engine: StorageEngine, keys: Iterable<string>, path: string): string[] {
   return [...keys].filter((key) => {
     try {
@@ -65,11 +65,11 @@ async function expectCut({ disk, engine }: Damaged, layers: Layers, loss: Loss):
   await again.close();
 }
 
-describe('the loss of a run', () => {
+describe('lossOf a run', () => {
   it.each([
-    ['in what it stores', LAST_BYTE],
-    ['in the length that its header says', HEADER],
-  ])('of any one block, damaged %s, is the keys of that block, and no more', async (_, byte) => {
+    ['in its contents', LAST_BYTE],
+    ['in the length field of its header', HEADER],
+  ])('reports exactly the keys of one block that is damaged %s', async (_, byte) => {
     const layers = await layeredStore();
     const blocks = await blocksOf(layers.disk, layers.run);
     expect(blocks.length).toBeGreaterThan(6);
@@ -87,7 +87,7 @@ describe('the loss of a run', () => {
     expect(lost).toEqual([...layers.middle.keys()]);
   });
 
-  it('of several blocks is the keys of them all, neighbours in one range', async () => {
+  it('reports the keys of several damaged blocks, and joins adjacent blocks in one range', async () => {
     const layers = await layeredStore();
     const rotten = await openRotten(layers, layers.run, [0, 2, 3, -2], HEADER);
     const loss = await rotten.engine.lossOf(layers.run);
@@ -95,7 +95,7 @@ describe('the loss of a run', () => {
     await expectCut(rotten, layers, loss);
   });
 
-  it('of all blocks leaves nothing of it but that everything older is gone', async () => {
+  it('reports one range with all keys of the run if all blocks are damaged', async () => {
     const layers = await layeredStore();
     const all = [...(await blocksOf(layers.disk, layers.run)).keys()];
     const rotten = await openRotten(layers, layers.run, all, LAST_BYTE);
@@ -105,7 +105,7 @@ describe('the loss of a run', () => {
     await expectCut(rotten, layers, loss);
   });
 
-  it('of the oldest run needs nothing in its place', async () => {
+  it('reports a range that can be cut out of the oldest run too', async () => {
     const layers = await layeredStore(true);
     for (const blocks of [[0], [3], [-2], [0, 1, 2, 3, 4, 5]]) {
       const rotten = await openRotten(layers, layers.run, blocks, LAST_BYTE);
@@ -115,7 +115,7 @@ describe('the loss of a run', () => {
     }
   });
 
-  it('outside its entries loses no key, and its range tombstones stay', async () => {
+  it('reports no key for damage outside the entries, and cutOut keeps the range tombstones', async () => {
     const layers = await layeredStore();
     const { length } = layers.disk.contents(layers.run);
     const ranges = (await blocksOf(layers.disk, layers.run)).at(-1)!;
@@ -129,7 +129,7 @@ describe('the loss of a run', () => {
     }
   });
 
-  it('is known too where the disk gives an error, and only of what cannot be read', async () => {
+  it('treats an I/O error as damage, and reports only the unreadable block', async () => {
     const layers = await layeredStore();
     const [bad, good] = (await blocksOf(layers.disk, layers.run)).slice(3);
     const failing = (fileSystem: FileSystem): FileSystem =>
@@ -152,7 +152,7 @@ describe('the loss of a run', () => {
     await expectCut(opened, layers, loss);
   });
 
-  it('is nothing that a disk misread once', async () => {
+  it('reports no key if the disk misreads only once', async () => {
     const layers = await layeredStore();
     let misread = false;
     const misreading = (fileSystem: FileSystem): FileSystem =>
@@ -175,7 +175,7 @@ describe('the loss of a run', () => {
     await engine.close();
   });
 
-  it('is found without the page of the index that says where its blocks are', async () => {
+  it('finds the lost keys even if the index pages are unreadable', async () => {
     const layers = await layeredStore();
     const blocks = await blocksOf(layers.disk, layers.run);
     let unreadable = false;
@@ -204,11 +204,11 @@ describe('the loss of a run', () => {
   });
 });
 
-describe('the loss of a value file', () => {
+describe('lossOf a value file', () => {
   it.each([
-    ['in what it stores', LAST_BYTE],
-    ['in the length that its header says', HEADER],
-  ])('of any one value, damaged %s, is its key', async (_, byte) => {
+    ['in its contents', LAST_BYTE],
+    ['in the length field of its header', HEADER],
+  ])('reports only the key of a value that is damaged %s', async (_, byte) => {
     const layers = await layeredStore();
     const apart = [...layers.middle].filter(([, value]) => value !== undefined && value.length >= 200);
     expect(await blocksOf(layers.disk, layers.values)).toHaveLength(apart.length);
@@ -222,7 +222,7 @@ describe('the loss of a value file', () => {
     }
   });
 
-  it('of several values, and of the oldest run', async () => {
+  it('reports one range for each damaged value, also in the oldest run', async () => {
     for (const oldest of [false, true]) {
       const layers = await layeredStore(oldest);
       const rotten = await openRotten(layers, layers.values, [0, 1, -1], HEADER);
@@ -232,7 +232,7 @@ describe('the loss of a value file', () => {
     }
   });
 
-  it('outside its values loses no key, but the file is still removed', async () => {
+  it('reports no key for damage outside the values, but cutOut still removes the file', async () => {
     const layers = await layeredStore();
     for (const at of [0, 20, layers.disk.contents(layers.values).length - 1]) {
       const opened = await openLayers(layers);
@@ -243,10 +243,10 @@ describe('the loss of a value file', () => {
     }
   });
 
-  it('is cut out of all runs that point into the file, garbage in it included', async () => {
+  it('reports no key if the damaged value is garbage, but cutOut still removes the file', async () => {
     const layers = await layeredStore();
     const { disk, engine } = await openLayers(layers);
-    // The middle layer takes the upper one in; two of its values are garbage then.
+    // This merges the upper layer into the middle one, and so turns two of the middle values into garbage.
     await engine.compactRange(bytes('key04'), bytes('key05'));
     const contents = contentsOf(engine);
     for (const { at } of (await blocksOf(disk, layers.values)).slice(0, 1))
@@ -260,7 +260,7 @@ describe('the loss of a value file', () => {
     await engine.close();
   });
 
-  it('cannot be determined while a run that points into it is damaged itself', async () => {
+  it('fails while a run that points into the file is damaged too', async () => {
     const layers = await layeredStore();
     const { disk, engine } = await openRotten(layers, layers.values, [3], HEADER);
     await corruptInPlace(disk, layers.run, (await blocksOf(disk, layers.run))[1]!.at + HEADER);

@@ -17,7 +17,7 @@ import { wrapFileSystem } from '../../testing/wrapped-file-system.ts';
 import { StorageError } from '../base/errors.ts';
 import { runFileName, valueFileName } from '../io/file-names.ts';
 
-/** The power is cut at one call of so many. */
+/** The step between the disk calls at which the power is cut. */
 const EVERY = soak.on ? 1 : 3;
 
 async function contentsOn(disk: CrashableFileSystem): Promise<Map<string, string>> {
@@ -28,7 +28,7 @@ async function contentsOn(disk: CrashableFileSystem): Promise<Map<string, string
   return contents;
 }
 
-/** What the rounds leave behind without one of them, and without the values of another that are kept apart. */
+/** The expected contents if `round` is lost, and if the value file of the round `valuesOf` is lost. */
 async function expectedWithout(round: number | undefined, valuesOf?: number): Promise<Map<string, string>> {
   const contents = new Map<string, string>();
   for (let each = 0; each < 4; each++) {
@@ -43,7 +43,7 @@ async function expectedWithout(round: number | undefined, valuesOf?: number): Pr
 }
 
 describe('repair', { timeout: soak.timeout }, () => {
-  it('makes the manifest again when it is lost', async () => {
+  it('rebuilds a missing manifest', async () => {
     const { disk, contents } = await closedStore();
     const pages = disk.clone();
     await disk.remove('manifest.db');
@@ -60,7 +60,7 @@ describe('repair', { timeout: soak.timeout }, () => {
     expect(await state(disk)).toEqual(await state(pages));
   });
 
-  it('makes the manifest again when it is damaged anywhere, and keeps the old one', async () => {
+  it('rebuilds a manifest that is damaged at any offset, and sets the old one aside', async () => {
     const { disk, contents } = await closedStore();
     const whole = disk.contents('manifest.db');
     for (let at = 0; at < whole.length; at += 8001) {
@@ -74,7 +74,7 @@ describe('repair', { timeout: soak.timeout }, () => {
     }
   });
 
-  it('goes on with sequences and file numbers that nothing ever had', async () => {
+  it('leaves a store that accepts new writes and does not reuse the numbers of lost files', async () => {
     const { disk, contents } = await closedStore();
     damage(disk, runFileName(3));
     damage(disk, valueFileName(6));
@@ -91,24 +91,24 @@ describe('repair', { timeout: soak.timeout }, () => {
     expect((await contentsOn(disk)).get('key0200')).toBe(valueOfKey('key0200', 9));
   });
 
-  it.each([0, 1])('sets a damaged run aside and has all that lay elsewhere (round %i)', async (round) => {
+  it.each([0, 1])('sets a damaged run aside and keeps all other data (round %i)', async (round) => {
     const { disk } = await closedStore();
     const run = runFileName(1 + 2 * round);
     const values = valueFileName(2 + 2 * round);
-    // Also in its format version.
+    // The offsets include the format version.
     for (const at of [3, 6, 7, 40, undefined, disk.contents(run).length - 3]) {
       const harmed = disk.clone();
       damage(harmed, run, at);
       const report = await repairOn(harmed);
       expect(report).toMatchObject({ runs: 2, valueFiles: 2, entries: round === 0 ? 80 : 79, entriesDropped: 0 });
-      // Its values may still be of use to somebody.
+      // The value file is set aside too, because its values may still be useful.
       expect([...report.lostFiles].sort()).toEqual([`${run}.1.lost`, `${values}.1.lost`, 'manifest.db.1.lost'].sort());
       expect(await contentsOn(harmed)).toEqual(await expectedWithout(round));
       for (const lost of report.lostFiles) expect(await harmed.exists(lost)).toBe(true);
     }
   });
 
-  it('has what a damaged run held from the log where that is there still', async () => {
+  it('recovers the entries of a damaged run from the log, if the log still has them', async () => {
     const { disk, contents } = await closedStore();
     damage(disk, runFileName(5));
     expect(await repairOn(disk)).toMatchObject({ runs: 2, entries: 79 });
@@ -118,7 +118,7 @@ describe('repair', { timeout: soak.timeout }, () => {
   it.each([
     ['run', runFileName(3)],
     ['value file', valueFileName(4)],
-  ])('sets a %s aside that cannot be read, and says why', async (_, path) => {
+  ])('sets an unreadable %s aside, and reports the reason', async (_, path) => {
     const { disk } = await closedStore();
     const reason = `reading ${path}: EIO`;
     disk.observe((call) => {
@@ -146,7 +146,7 @@ describe('repair', { timeout: soak.timeout }, () => {
     });
   });
 
-  it('touches nothing of a store of another format version', async () => {
+  it('fails with UNSUPPORTED_FORMAT on another format version, and moves no file', async () => {
     const { disk } = await closedStore();
     giveVersion(disk, runFileName(3), 4);
     const before = await disk.list('');
@@ -170,7 +170,7 @@ describe('repair', { timeout: soak.timeout }, () => {
     }
   });
 
-  it('takes the outcome of a compaction whose edit never happened, or whose inputs were not removed yet', async () => {
+  it('keeps the output of a compaction that was not committed, or whose inputs were not removed yet', async () => {
     for (const committed of [false, true]) {
       const { disk, contents } = await closedStore();
       const engine = await openOn(disk, FILLED_OPTIONS, {
@@ -190,7 +190,7 @@ describe('repair', { timeout: soak.timeout }, () => {
       });
       expect(await codeOf(() => engine.compact())).toBe(committed ? undefined : 'POISONED');
       await engine.close();
-      // Four inputs and their outcome; that of the second pass, which moves values together, only when there was one.
+      // Four inputs and their output. If that was committed, a second pass has relocated values into one more run.
       expect(await filesOf(disk, '.run')).toHaveLength(committed ? 6 : 5);
       await disk.remove('manifest.db');
       disk.place('1700000000.run', bytes('of others'));
@@ -203,7 +203,7 @@ describe('repair', { timeout: soak.timeout }, () => {
     }
   });
 
-  it('takes the inputs of a compaction whose outcome is damaged', async () => {
+  it('keeps the inputs of a compaction whose output is damaged', async () => {
     const { disk, contents } = await closedStore();
     const before = disk.clone();
     const engine = await openOn(disk, FILLED_OPTIONS);
@@ -216,7 +216,7 @@ describe('repair', { timeout: soak.timeout }, () => {
     expect(await contentsOn(before)).toEqual(contents);
   });
 
-  it('makes a log where there is none, and keeps deletes of key ranges', async () => {
+  it('creates a log if none is left, and keeps range deletions', async () => {
     const { disk, engine, contents } = await filledStore();
     await engine.deleteRange(bytes('key0000'), bytes('key0030'));
     for (const key of contents.keys()) if (key < 'key0030') contents.delete(key);
@@ -231,7 +231,7 @@ describe('repair', { timeout: soak.timeout }, () => {
     expect(await contentsOn(disk)).toEqual(new Map([['key0000', 'new'], ...contents]));
   });
 
-  it('cut short while it makes a log can be done again', async () => {
+  it('can be repeated after a power loss while it creates the log', async () => {
     const { disk, engine, contents } = await filledStore();
     await engine.flush();
     await engine.close();
@@ -245,7 +245,7 @@ describe('repair', { timeout: soak.timeout }, () => {
     expect(await contentsOn(found)).toEqual(contents);
   });
 
-  it('passes by segments that were needed no more', async () => {
+  it('ignores obsolete segments', async () => {
     const { disk, engine, contents } = await filledStore();
     const first = (await filesOf(disk, '.log'))[0]!;
     const early = new CrashableFileSystem();
@@ -254,7 +254,7 @@ describe('repair', { timeout: soak.timeout }, () => {
     const stale = early.contents('0000000001.log');
     await start.close();
     await engine.close();
-    // The first segment of this store came long before the one that is its oldest now.
+    // There is a gap between the first segment and the oldest one that the store still needs.
     expect(first > '0000000002.log').toBe(true);
     disk.place('0000000001.log', stale);
     await disk.remove('manifest.db');
@@ -269,7 +269,7 @@ describe('repair', { timeout: soak.timeout }, () => {
     ['1700000000.run', ''],
     ['1700000000.values', 'my own'],
     ['1700000000.values', ''],
-  ])('leaves %s of others with %j in it where it is', async (name, content) => {
+  ])('does not touch the foreign file %s that contains %j', async (name, content) => {
     const { disk, engine, contents } = await filledStore();
     await engine.flush();
     await engine.close();
@@ -280,7 +280,7 @@ describe('repair', { timeout: soak.timeout }, () => {
     expect(disk.contents(name)).toEqual(bytes(content));
   });
 
-  it('takes no log of others for the segment before the first', async () => {
+  it('does not mistake a foreign 0000000000.log for a segment', async () => {
     const disk = new CrashableFileSystem();
     const engine = await openOn(disk, FILLED_OPTIONS);
     await engine.put(bytes('key'), bytes('value'));
@@ -291,7 +291,7 @@ describe('repair', { timeout: soak.timeout }, () => {
     expect(await contentsOn(disk)).toEqual(new Map([['key', 'value']]));
   });
 
-  it('leaves a gap in the log that is needed for the opening to refuse', async () => {
+  it('leaves a gap in the needed segments, so that open() rejects the store', async () => {
     const { disk } = await closedStore();
     const engine = await openOn(disk, FILLED_OPTIONS);
     await engine.put(bytes('later'), bytes('v'));
@@ -306,7 +306,7 @@ describe('repair', { timeout: soak.timeout }, () => {
     });
   });
 
-  it('opens where everything was deleted, and no run is left', async () => {
+  it('yields an empty store if all keys were deleted and no run is left', async () => {
     const { disk, engine } = await filledStore();
     await engine.deleteRange(bytes(''), undefined);
     await engine.compact();
@@ -317,7 +317,7 @@ describe('repair', { timeout: soak.timeout }, () => {
     expect(await contentsOn(disk)).toEqual(new Map());
   });
 
-  it('goes on behind a damaged run whose log is gone', async () => {
+  it('keeps the later data if a run is damaged and its log segment is gone', async () => {
     const { disk } = await closedStore();
     damage(disk, runFileName(5));
     await disk.remove((await filesOf(disk, '.log'))[0]!);
@@ -325,7 +325,7 @@ describe('repair', { timeout: soak.timeout }, () => {
     expect(await contentsOn(disk)).toEqual(await expectedWithout(2));
   });
 
-  it('cut short by a power loss at any call can be done again, and loses nothing more', {
+  it('can be repeated after a power loss at any disk call, and loses no further data', {
     tags: 'thorough',
   }, async () => {
     const { disk } = await closedStore();
@@ -347,7 +347,7 @@ describe('repair', { timeout: soak.timeout }, () => {
       if ((await codeOf(() => repairOn(crashing))) === undefined) break;
       for (let seed = 0; seed < 3; seed++) {
         const found = crashing.afterPowerLoss(seededRandom(seed));
-        // Whoever opens the store in between is refused, or finds it repaired.
+        // Opening the store before the second repair either fails or finds the repaired contents.
         const between = found.clone();
         const opened = await openOn(between, FILLED_OPTIONS).catch(() => undefined);
         if (opened !== undefined) expect(contentsOf(opened)).toEqual(expected);
@@ -363,7 +363,7 @@ describe('repair', { timeout: soak.timeout }, () => {
     expect(crashAt).toBeGreaterThan(20);
   });
 
-  it('does nothing while the store is open, or where there is none', async () => {
+  it('fails with LOCKED on an open store, and with NOT_FOUND on an empty directory', async () => {
     const { disk, engine } = await filledStore();
     expect(await codeOf(() => repairOn(disk))).toBe('LOCKED');
     await engine.close();
@@ -372,7 +372,7 @@ describe('repair', { timeout: soak.timeout }, () => {
     expect(await empty.list('')).toEqual([]);
   });
 
-  it('of a sound store changes nothing that can be read, however often it is done', async () => {
+  it('does not change the contents of an intact store, however often it runs', async () => {
     const { disk, contents } = await closedStore();
     for (let time = 1; time < 4; time++) {
       const report = await repairOn(disk);

@@ -66,7 +66,7 @@ describe('a scrub', () => {
     await engine.close();
   });
 
-  it('blames the run for a damaged page of its index', async () => {
+  it('reports a damaged index page as damage of its run', async () => {
     const loadPage = () => Promise.reject(new CorruptionError('manifest', 0, 'rotten'));
     const { disk, engine } = await largeStore({ wrapManifest: (manifest) => Object.assign(manifest, { loadPage }) });
     expect((await finishPass(engine)).files).toEqual(await filesOf(disk, '.run'));
@@ -89,7 +89,7 @@ describe('a scrub', () => {
     await again.close();
   });
 
-  it('keeps no obsolete file between two steps, and goes on when its file is gone', async () => {
+  it('pins no obsolete file between steps, and continues if its current file is removed', async () => {
     const { disk, engine } = await largeStore();
     const { next } = await engine.scrub.step((await engine.scrub.step()).next);
     await engine.deleteRange(Uint8Array.of(0), undefined);
@@ -100,7 +100,7 @@ describe('a scrub', () => {
   });
 });
 
-/** Unlike `damage`, it reaches a file that is open. */
+/** Flips a bit in place. Unlike `damage`, this also affects a file that is open. */
 async function flip(disk: CrashableFileSystem, path: string, at: number): Promise<void> {
   const file = await disk.open(path, 'modify');
   await file.write(at, [Uint8Array.of(disk.contents(path)[at]! ^ 1)]);

@@ -15,7 +15,7 @@ async function verified(disk: CrashableFileSystem): Promise<VerifyReport> {
 }
 
 describe('verify', () => {
-  it('reads every byte of the runs, the value files and the log that is not written any more', async () => {
+  it('reads every block of the runs, the value files and the sealed segments', async () => {
     const { disk } = await closedStore();
     const read = new Map<string, number>();
     const engine = await openOn(disk, FILLED_OPTIONS);
@@ -29,7 +29,7 @@ describe('verify', () => {
     const files = [...(await filesOf(disk, '.run')), ...(await filesOf(disk, '.values'))];
     expect(report).toMatchObject({ runs: 3, valueFiles: 3, segments: 2, damage: [] });
     for (const file of files) {
-      // All but header and footer, which were read when it was opened.
+      // All bytes except header and footer, which were read when the file was opened.
       expect(read.get(file), file).toBeGreaterThanOrEqual(disk.contents(file).length - 24 - 80);
     }
     const logs = await filesOf(disk, '.log');
@@ -37,7 +37,7 @@ describe('verify', () => {
     expect(report.bytes).toBe(sizes.reduce((sum, size) => sum + size, 0));
   });
 
-  it('finds any byte that changed in a block, and goes on behind it', async () => {
+  it('detects a changed byte in any block, and continues with the other files', async () => {
     const { disk } = await closedStore();
     const files = [...(await filesOf(disk, '.run')), ...(await filesOf(disk, '.values'))];
     for (const file of files) {
@@ -56,7 +56,7 @@ describe('verify', () => {
     expect((await verified(disk)).damage.map((each) => each.file).sort()).toEqual([...files].sort());
   });
 
-  it('finds damage of the log under a store that is open', async () => {
+  it('detects damage to the log while the store is open', async () => {
     const { disk, engine } = await filledStore();
     const [oldest] = await filesOf(disk, '.log');
     expect(await engine.verify()).toMatchObject({ segments: 1, damage: [] });
@@ -69,7 +69,7 @@ describe('verify', () => {
     await again.close();
   });
 
-  it('takes a file that cannot be read for a damaged one', async () => {
+  it('reports an unreadable file as damaged', async () => {
     const { disk } = await closedStore();
     const [unreadable] = await filesOf(disk, '.run');
     let broken = false;
@@ -98,7 +98,7 @@ describe('verify', () => {
     await engine.close();
   });
 
-  it('ends with the store', async () => {
+  it('fails with CLOSED when the store is closed', async () => {
     const { engine } = await filledStore();
     const verifying = codeOf(() => engine.verify());
     await engine.close();
@@ -106,7 +106,7 @@ describe('verify', () => {
     expect(await codeOf(() => engine.verify())).toBe('CLOSED');
   });
 
-  it('keeps to its rate, which the time of the work counts towards', async () => {
+  it('obeys bytesPerSecond, counting the time of the reads themselves', async () => {
     const { disk } = await closedStore();
     let time = 1_000_000;
     const clock = {
@@ -135,7 +135,7 @@ describe('verify', () => {
     await engine.close();
   });
 
-  it('takes a step for each read and for each block of a run', async () => {
+  it('calls beforeStep for each read and for each block of a run', async () => {
     const disk = new CrashableFileSystem();
     const engine = await openOn(disk);
     await engine.batch(
@@ -149,7 +149,7 @@ describe('verify', () => {
     await engine.close();
   });
 
-  it('waits for its next step, but closing does not', async () => {
+  it('waits for beforeStep, but close() does not', async () => {
     const { engine } = await filledStore();
     const beforeStep = vi.fn(() => new Promise<void>(() => undefined));
     const verifying = codeOf(() => engine.verify({ beforeStep }));
@@ -159,7 +159,7 @@ describe('verify', () => {
     expect([await verifying, beforeStep.mock.calls.length]).toEqual(['CLOSED', 1]);
   });
 
-  it('does not hold up closing while it pauses', async () => {
+  it('does not delay close() during a pause of the rate limit', async () => {
     const { disk } = await closedStore();
     for (const work of ['verify', 'checkpoint'] as const) {
       const clock = new ManualClock();

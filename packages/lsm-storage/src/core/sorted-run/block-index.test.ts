@@ -6,7 +6,7 @@ import { BlockIndex, BlockIndexWriter, separatorOf } from './block-index.ts';
 
 const place = { file: 'manifest', offset: 0 };
 
-/** Blocks, each with the keys it holds, in order over all blocks. */
+/** Random blocks, each a list of keys. The keys ascend across all blocks. */
 const blocks = fc
   .uniqueArray(fc.uint8Array({ maxLength: 5 }), { selector: (key) => key.join(), minLength: 1, maxLength: 40 })
   .chain((keys) => {
@@ -30,7 +30,7 @@ function write(list: readonly (readonly Uint8Array[])[]): Uint8Array {
 }
 
 describe('block index', () => {
-  it('names the block of every key, and where it lies', () => {
+  it('finds the block of every key, and the position of each block', () => {
     fc.assert(
       fc.property(blocks, (list) => {
         const index = new BlockIndex(write(list), place);
@@ -46,7 +46,7 @@ describe('block index', () => {
     );
   });
 
-  it('knows where blocks lie that take more than 4 GiB', () => {
+  it('handles blocks whose total size exceeds 4 GiB', () => {
     const writer = new BlockIndexWriter();
     const storedLength = 3_000_000_000;
     const pointers = [0, 1, 2].map((i) => ({ position: 24 + i * (16 + storedLength), storedLength }));
@@ -56,7 +56,7 @@ describe('block index', () => {
     expect([0, 1, 2].map((i) => [...index.separator(i)])).toEqual([[], [1], [2]]);
   });
 
-  it('is written from nothing after each page', () => {
+  it('BlockIndexWriter.finish() resets the writer', () => {
     const writer = new BlockIndexWriter();
     const fill = (): Uint8Array => {
       writer.add(Uint8Array.of(1), { position: 24, storedLength: 7 });
@@ -67,7 +67,7 @@ describe('block index', () => {
     expect(writer.blocks).toBe(0);
   });
 
-  it('decodes any page to an index or to a CorruptionError', () => {
+  it('either decodes an arbitrary page or throws a CorruptionError', () => {
     const mutated = fc.tuple(blocks, fc.nat(), fc.nat(255), fc.nat(3)).map(([list, at, byte, cut]) => {
       const page = write(list);
       page[at % page.length] = byte;

@@ -28,12 +28,12 @@ describe('bloom filter', () => {
     expect(perhaps).toBeGreaterThan(0);
   });
 
-  it('of one key has one block', () => {
+  it('has one 64-byte block for zero keys or one key', () => {
     expect(filterOf(1).bytes.length).toBe(64);
     expect(BloomFilter.bytesFor(0)).toBe(64);
   });
 
-  it('is frozen: the bits of a key do not move', () => {
+  it('sets the bits of the frozen format for a known key', () => {
     const filter = new BloomFilter(new Uint8Array(128));
     filter.add(hashOf('frozen'));
     const bits = [...filter.bytes].flatMap((byte, at) =>

@@ -17,7 +17,7 @@ export class EntriesBlockWriter {
   #prefixLength = 0;
   /** The size of all entries without prefix compression. */
   #bytes = 0;
-  /** The same for the entries with inline values, and their number. */
+  /** The size of the entries with inline values without prefix compression, and their number. */
   #inlineBytes = 0;
   #inlineCount = 0;
 

@@ -52,7 +52,7 @@ function find(block: EntriesBlock, key: Uint8Array): number {
 }
 
 describe('entries block', () => {
-  it('becomes another block without a trace of the one before', () => {
+  it('become() switches to another block and keeps no state of the previous one', () => {
     fc.assert(
       fc.property(entries, entries, anyKey, (before, after, key) => {
         const block = new EntriesBlock(write(before), place);
@@ -66,7 +66,7 @@ describe('entries block', () => {
     );
   });
 
-  it('gives back its entries, and finds each by its key', () => {
+  it('round-trips its entries, and finds each by its key', () => {
     fc.assert(
       fc.property(entries, (list) => {
         const block = new EntriesBlock(write(list), place);
@@ -80,12 +80,12 @@ describe('entries block', () => {
     );
   });
 
-  it('places any other key among its own', () => {
+  it('lowerBound(), find() and compareKeyAt() order any key correctly among its entries', () => {
     fc.assert(
       fc.property(entries, anyKey, (list, key) => {
         const block = new EntriesBlock(write(list), place);
         const following = list.findIndex((entry) => compareBytes(entry.key, key) >= 0);
-        // From the ninth lookup on it searches in another way.
+        // From the ninth lookup on, the block searches with its table of key heads.
         for (let lookup = 0; lookup < 10; lookup++) {
           expect(block.lowerBound(key)).toBe(following < 0 ? list.length : following);
         }
@@ -98,7 +98,7 @@ describe('entries block', () => {
     );
   });
 
-  it('has a prefix that is longer than some keys it is asked for, or a whole key', () => {
+  it('handles a prefix that is a whole key, and lookups of shorter and longer keys', () => {
     const key = (text: string): Uint8Array => new TextEncoder().encode(text);
     const only = { key: key('prefix'), meta: new Uint8Array(0), deadline: 0, value: undefined };
     const block = new EntriesBlock(write([only]), place);
@@ -107,7 +107,7 @@ describe('entries block', () => {
     expect(all(block)).toEqual([only]);
   });
 
-  it('of many entries finds each, and nothing else, when it has been asked often', { tags: 'thorough' }, () => {
+  it('finds present keys and no absent ones through the hash index of a large block', { tags: 'thorough' }, () => {
     const keys = fc.uniqueArray(fc.uint8Array({ minLength: 1, maxLength: 5 }), {
       selector: (key) => key.join(),
       minLength: 260,
@@ -129,7 +129,7 @@ describe('entries block', () => {
     );
   });
 
-  it('finds a value in the block, and the pointer to one in a value file', () => {
+  it('foundAt() returns an inline value, or the pointer into a value file', () => {
     const pointer = { file: 3, position: 5_000_000_000, storedLength: 7, rawLength: 9 };
     const entry = { key: Uint8Array.of(1), meta: Uint8Array.of(4), deadline: 3, value: pointer };
     const block = new EntriesBlock(write([entry, { ...entry, key: Uint8Array.of(2), value: Uint8Array.of(8) }]), place);
@@ -137,7 +137,7 @@ describe('entries block', () => {
     expect(withValue(block.foundAt(1, Uint8Array.of(2)))?.value).toEqual(Uint8Array.of(8));
   });
 
-  it('of more than 64 KiB has wide offsets', () => {
+  it('uses four-byte offsets above 64 KiB', () => {
     const list = Array.from({ length: 40 }, (_, i): RunEntry => {
       return { key: Uint8Array.of(i), meta: new Uint8Array(0), deadline: 0, value: new Uint8Array(3000).fill(i) };
     });
@@ -146,7 +146,7 @@ describe('entries block', () => {
     expect(all(new EntriesBlock(raw, place))).toEqual(list);
   });
 
-  it('is about as long as its writer says', () => {
+  it('has about the size that EntriesBlockWriter.bytes predicts', () => {
     fc.assert(
       fc.property(entries, (list) => {
         const writer = new EntriesBlockWriter();
@@ -158,7 +158,7 @@ describe('entries block', () => {
     );
   });
 
-  it('is written from nothing after each block', () => {
+  it('EntriesBlockWriter.finish() resets the writer', () => {
     const writer = new EntriesBlockWriter();
     const entry = { key: Uint8Array.of(5), meta: Uint8Array.of(1), deadline: 3, value: Uint8Array.of(2) };
     writer.add(entry);
@@ -188,7 +188,7 @@ describe('entries block', () => {
     expect(mixed).toBeLessThan(2000);
   });
 
-  it('decodes any bytes to entries or to a CorruptionError, and asks for no more memory than they have', {
+  it('either decodes arbitrary bytes or throws a CorruptionError, with memory proportional to their size', {
     tags: 'thorough',
   }, () => {
     const mutated = fc

@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { HashIndex } from './hash-index.ts';
 
-/** Few lower halves, so that most slots are taken by others. */
+/** The hashes have few distinct lower halves, so that slots collide often. */
 const hash = fc.tuple(fc.nat(0xffff), fc.nat(5)).map(([upper, lower]) => upper * 65_536 + lower);
 
 function candidates(index: HashIndex, wanted: number): number[] {
@@ -12,7 +12,7 @@ function candidates(index: HashIndex, wanted: number): number[] {
 }
 
 describe('hash index', () => {
-  it('gives every entry whose hash has the same upper half, each once, however full its part of the table is', () => {
+  it('yields every added entry for its hash, and only entries with the same upper half, each once', () => {
     fc.assert(
       fc.property(fc.array(hash, { minLength: 1, maxLength: 200 }), hash, (hashes, other) => {
         const index = new HashIndex(hashes.length);
@@ -25,7 +25,7 @@ describe('hash index', () => {
     );
   });
 
-  it('takes the memory that it says, and always has a free slot', () => {
+  it('bytesFor() gives a power-of-two table at most two thirds full, or 0 for too few or too many entries', () => {
     for (const count of [200, 341, 342, 1000, 65_535]) {
       const slots = HashIndex.bytesFor(count) / 4;
       expect(Number.isInteger(Math.log2(slots))).toBe(true);

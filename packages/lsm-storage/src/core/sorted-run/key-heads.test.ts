@@ -16,13 +16,13 @@ describe('key heads', () => {
     );
   });
 
-  it('are of the part of the bytes that is meant, and no other', () => {
+  it('headOf reads only the given range, and yields 31 bits', () => {
     expect(headOf(Uint8Array.of(9, 1, 0, 9), 1, 3)).toBe(head(Uint8Array.of(1, 0)));
     expect(head(Uint8Array.of(255, 255, 255, 255, 255))).toBe(2 ** 31 - 1);
     expect(head(new Uint8Array(0))).toBe(0);
   });
 
-  it('are counted as far as they are smaller', () => {
+  it('headsBelow counts the heads that are smaller than a given one', () => {
     const heads = fc.array(fc.oneof(fc.nat(20), fc.nat(2 ** 31 - 1)), { maxLength: 40 });
     fc.assert(
       fc.property(heads, fc.oneof(fc.nat(21), fc.nat(2 ** 31 - 1)), (list, wanted) => {

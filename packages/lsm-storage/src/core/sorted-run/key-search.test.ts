@@ -9,7 +9,7 @@ const keys = fc
   .map(([prefix, drawn]) => drawn.map((key) => Uint8Array.from([...prefix, ...key])).sort(compareBytes));
 
 describe('key search', () => {
-  it('counts the keys that are not greater', () => {
+  it('notGreater() counts the keys that are less than or equal to a key', () => {
     fc.assert(
       fc.property(keys, fc.array(suffix, { maxLength: 10 }), (list, others) => {
         const search = KeySearch.of(list);
@@ -23,7 +23,7 @@ describe('key search', () => {
     );
   });
 
-  it('gives back each key', () => {
+  it('keyAt() returns each key', () => {
     fc.assert(
       fc.property(keys, (list) => {
         const search = KeySearch.of(list);
@@ -32,7 +32,7 @@ describe('key search', () => {
     );
   });
 
-  it('tells keys apart that agree in the first six bytes after what all share, and in trailing zeros', () => {
+  it('distinguishes keys that share six bytes after the common prefix, or differ only in trailing zeros', () => {
     const list = [[1], [1, 0], [1, 0, 0, 0, 0, 0, 0], [1, 0, 0, 0, 0, 0, 0, 7], [1, 0, 0, 0, 0, 0, 1]];
     const search = KeySearch.of(list.map((key) => Uint8Array.from(key)));
     expect(list.map((key) => search.notGreater(Uint8Array.from(key)))).toEqual([1, 2, 3, 4, 5]);

@@ -20,7 +20,7 @@ describe('the blocks of a run', () => {
     expect((await blockSizesOf(['a'])).length).toBeLessThan(5);
   });
 
-  it('end before a key that would take a long common prefix away', async () => {
+  it('end before a key that would shorten a long common prefix', async () => {
     expect(Math.max(...(await blockSizesOf(['a', 'b', 'c'])))).toBeLessThan(10_000);
   });
 });

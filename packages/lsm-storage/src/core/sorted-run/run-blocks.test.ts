@@ -10,7 +10,7 @@ import { noCodec } from '../ports/codec.ts';
 import { RunBlocks } from './run-blocks.ts';
 import { runFile } from './run-footer.ts';
 
-/** In blocks of 4 kB, of which zstd leaves a tenth. */
+/** Contents for blocks of 4 kB, which zstd compresses to a tenth. */
 const COMPRESSIBLE: RunContents = {
   entries: Array.from({ length: 700 }, (_, i) => [`key${1000 + i}`, `${'value '.repeat(100)}${i}`] as const),
 };
@@ -30,7 +30,7 @@ it('a block that was read through another copy of its page is found in the cache
   await file.close();
 });
 
-it('a cache holds more of a run than its bytes if the blocks compress, for lookups and cursors', async () => {
+it('the cache holds a compressible run that is larger than its capacity, for lookups and cursors', async () => {
   const disk = new CrashableFileSystem();
   const opened = await openRun(disk, COMPRESSIBLE, new ZstdCodec(), LONG_BLOCKS, new BlockCache(200_000));
   const readAll = (): void => {
@@ -50,7 +50,7 @@ it('a cache holds more of a run than its bytes if the blocks compress, for looku
   expect([cursor.needsData, cursor.current, reads]).toEqual([false, undefined, 0]);
 });
 
-it('a block that a full cache holds as it is stored stays open once it is asked for often', async () => {
+it('a block that a full cache holds compressed stays decompressed once it is read often', async () => {
   const disk = new CrashableFileSystem();
   const codec = new ZstdCodec();
   const { added, manifest } = await openRun(disk, COMPRESSIBLE, codec, LONG_BLOCKS);
@@ -58,7 +58,7 @@ it('a block that a full cache holds as it is stored stays open once it is asked 
   const blocks = new RunBlocks(added.run, file, manifest, codec, new BlockCache(60_000));
   const { index } = await blocks.page(0, 'disk');
   for (let number = 0; number < index.blocks; number++) blocks.block(index, number, 'disk');
-  // Blocks that are opened for one lookup are the same object each time.
+  // Blocks that are opened for a single lookup share one scratch object.
   const stayOpen = (): boolean => {
     return blocks.block(index, index.blocks - 1, 'disk') !== blocks.block(index, index.blocks - 2, 'disk');
   };

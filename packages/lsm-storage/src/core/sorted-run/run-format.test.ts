@@ -1,4 +1,4 @@
-/** The bytes on disk are frozen: what this version writes, later versions must read. Drawn in docs/formats. */
+/** The on-disk formats are frozen: later versions must read the files that this version writes. See docs/formats. */
 
 import { describe, expect, it } from 'vitest';
 import { CrashableFileSystem } from '../../contract/index.ts';
@@ -11,8 +11,8 @@ import { writeRun } from './run-writer.ts';
 const NO_BYTES = new Uint8Array(0);
 const PLAN = { run: 5, valueFile: 6, blockBytes: 9, separateBytes: 20, firstSequence: 7, lastSequence: 11 };
 
-describe('the format of', () => {
-  it('a sorted run, its pages and its value file is frozen', async () => {
+describe('the on-disk format', () => {
+  it('of a sorted run, its index pages and its value file matches the snapshot', async () => {
     const disk = new CrashableFileSystem();
     const added = await writeRun({ fileSystem: disk, codec: noCodec }, PLAN, async (writer) => {
       writer.add({ key: bytes('key1'), meta: bytes('m'), deadline: 0, value: bytes('value') });

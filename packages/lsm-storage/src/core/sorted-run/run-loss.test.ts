@@ -13,7 +13,7 @@ const HEADER = 8;
 const KEYS: readonly string[] = Array.from({ length: 14_000 }, (_, i) => `key${String(i).padStart(6, '0')}`);
 const noPause = (): Promise<void> => Promise.resolve();
 
-/** A run whose index has several pages, of which these cannot be read. */
+/** Opens a run whose index has several pages. The pages in `unread` cannot be read. */
 async function openLong(unread: readonly number[]): Promise<OpenRun & { disk: CrashableFileSystem }> {
   const disk = new CrashableFileSystem();
   const opened = await openRun(disk, { entries: KEYS.map((key) => [key, `value of ${key}`]) });
@@ -30,14 +30,16 @@ function lostKeys(loss: RunLoss | undefined): string[] {
   return KEYS.filter((key) => coversKey(loss!.ranges, bytes(key)));
 }
 
-describe('the loss of a run', () => {
-  it('is nothing where nothing is damaged', async () => {
+describe('SortedRun.loss', () => {
+  it('returns undefined for an intact run', async () => {
     const { run } = await openLong([]);
     expect(await run.loss(noPause)).toBeUndefined();
     await run.close();
   });
 
-  it('of pages of the index alone is no key: the blocks say what is in them', { tags: 'thorough' }, async () => {
+  it('reports no key if only index pages are damaged, because the blocks describe themselves', {
+    tags: 'thorough',
+  }, async () => {
     for (const unread of [[0], [1], [0, 1], [2], [0, 1, 2]]) {
       const { run, added } = await openLong(unread);
       expect(added.pages).toHaveLength(3);
@@ -46,7 +48,7 @@ describe('the loss of a run', () => {
     }
   });
 
-  it('of pages and of blocks is what lies behind the first such block, up to the next page that can be read', {
+  it('without an index page, reports the keys from the first damaged block up to the next readable page', {
     tags: 'thorough',
   }, async () => {
     for (const unread of [[0], [1], [0, 1], [2], [1, 2]]) {
@@ -69,7 +71,7 @@ describe('the loss of a run', () => {
     }
   });
 
-  it('of the blocks on both sides of a bound between pages is one range', async () => {
+  it('reports one range for damaged blocks on both sides of a page boundary', async () => {
     const { run, added, disk } = await openLong([]);
     const bound = text(added.pages[1]!.firstKey);
     const blocks = await blocksOf(disk, PATH);
@@ -86,7 +88,7 @@ describe('the loss of a run', () => {
     await run.close();
   });
 
-  it('is not guessed where something else went wrong', async () => {
+  it('rethrows an error that does not mean damage', async () => {
     const { run, manifest } = await openLong([]);
     manifest.page = () => {
       throw new StorageError('UNSUPPORTED_FORMAT', 'of another version');

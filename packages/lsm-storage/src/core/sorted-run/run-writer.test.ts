@@ -5,7 +5,7 @@ import { blocksOf } from '../../testing/filled-store.ts';
 import { PLAN, writeContents } from '../../testing/runs.ts';
 import { runFileName } from '../io/file-names.ts';
 
-it('data that compresses well comes in longer blocks', async () => {
+it('RunWriter writes longer blocks for data that compresses well', async () => {
   const random = seededRandom(3);
   const entriesPerBlock = async (valueAt: (i: number) => string): Promise<number> => {
     const disk = new CrashableFileSystem();

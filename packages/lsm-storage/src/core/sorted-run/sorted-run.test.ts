@@ -32,7 +32,7 @@ import { type RunDependencies, SortedRun } from './sorted-run.ts';
 
 const anyKey = fc.stringMatching(/^[a-c]{0,5}$/);
 
-/** Values of all lengths up to three times the one from which they are kept apart. */
+/** Values of all lengths up to three times `separateBytes`. */
 const entries = fc
   .uniqueArray(fc.tuple(fc.stringMatching(/^[a-c]{0,4}$/), fc.option(fc.nat(300), { nil: undefined })), {
     selector: ([key]) => key,
@@ -54,7 +54,7 @@ async function open(contents: RunContents): Promise<OpenRun> {
   return openRun(new CrashableFileSystem(), contents);
 }
 
-/** The keys that a cursor passes, supplied in either way. */
+/** Collects the keys of a cursor, and loads its blocks synchronously or asynchronously. */
 async function walk(cursor: RunCursor, most = Infinity, sync = true): Promise<string[]> {
   const keys: string[] = [];
   while (keys.length < most) {
@@ -75,7 +75,7 @@ describe('sorted run', () => {
   it.each([
     ['none', noCodec],
     ['zstd', new ZstdCodec()],
-  ])('answers for every key as it was written, compressed with %s', async (_, codec) => {
+  ])('returns the written entry of every key with the codec %s', async (_, codec) => {
     await fc.assert(
       fc.asyncProperty(entries, anyKey, async (list, other) => {
         const opened = await openRun(new CrashableFileSystem(), { entries: list }, codec);
@@ -88,7 +88,7 @@ describe('sorted run', () => {
     );
   });
 
-  it('gives back metas, deadlines and pointers, and the key it was asked for', async () => {
+  it('find() returns the meta, the deadline, the value pointer and the given key', async () => {
     const { run } = await open({
       entries: [
         ['a', 'x'],
@@ -104,7 +104,7 @@ describe('sorted run', () => {
     expect(find(bytes('c'))).toMatchObject({ deadline: 1, value: { file: 2, position: 24, rawLength: 100 } });
   });
 
-  it('is walked in either direction from any place, and skips ahead', async () => {
+  it('cursor() iterates in either direction from any key, and seeks ahead', async () => {
     const start = fc.record({
       key: fc.option(anyKey, { nil: undefined }),
       inclusive: fc.boolean(),
@@ -133,7 +133,7 @@ describe('sorted run', () => {
     );
   });
 
-  it('with several pages of index and filter is searched and walked across them', { tags: 'thorough' }, async () => {
+  it('supports lookups and cursors across several index pages', { tags: 'thorough' }, async () => {
     const opened = await open(MANY);
     const keys = MANY.entries.map(([key]) => key);
     expect(opened.added.pages.length).toBeGreaterThan(2);
@@ -148,7 +148,7 @@ describe('sorted run', () => {
     await opened.run.verify();
   });
 
-  it('asks its filters no more where all keys are there, and again after one that is not', {
+  it('skips its filter after many hits, and uses it again after a miss', {
     tags: 'thorough',
   }, async () => {
     const disk = new CrashableFileSystem();
@@ -164,13 +164,13 @@ describe('sorted run', () => {
     };
     expect(readsFor(absent)).toBeLessThan(10);
     for (let lookups = 0; lookups < 1100; lookups++) expect(lookUp(opened, there)).toBe('9000');
-    // Of another block, since the one that was read last is at hand.
+    // Read another block, because the block that was read last stays in memory.
     expect(lookUp(opened, MANY.entries[15_000]![0])).toBe('15000');
     expect(readsFor([`${there}a`])).toBe(1);
     expect(readsFor(absent)).toBeLessThan(10);
   });
 
-  it('tells what its ranges delete, which says nothing of its own entries', async () => {
+  it('deletedByRange() reports its range tombstones, which do not hide its own entries', async () => {
     const opened = await open({
       entries: [['b', 'x']],
       ranges: [
@@ -186,7 +186,7 @@ describe('sorted run', () => {
     await opened.run.verify();
   });
 
-  it('may hold ranges alone, in as many blocks as they need', async () => {
+  it('may hold only range tombstones, in several blocks', async () => {
     const name = (i: number): string => `${'long'.repeat(10)}${10_000 + i}`;
     const ranges = Array.from({ length: 4000 }, (_, i) => [name(2 * i), name(2 * i + 1)] as const);
     const opened = await open({ entries: [], ranges });
@@ -199,7 +199,7 @@ describe('sorted run', () => {
     await opened.run.verify();
   });
 
-  it('describes itself, what it points to included', async () => {
+  it('has a description with its counts, key bounds and value references', async () => {
     const disk = new CrashableFileSystem();
     const added = await writeContents(disk, {
       entries: [
@@ -228,7 +228,7 @@ describe('sorted run', () => {
     expect(endless!.valueFile).toBeUndefined();
   });
 
-  it('is described by its file alone as it was when it was written', async () => {
+  it('describeRun derives the same description and pages from the file alone', async () => {
     await fc.assert(
       fc.asyncProperty(entries, async (list) => {
         const disk = new CrashableFileSystem();
@@ -253,7 +253,7 @@ describe('sorted run', () => {
     );
   });
 
-  it('is scanned from the first entry to the last without a manifest', async () => {
+  it('RunScanner reads all entries without a manifest', async () => {
     await fc.assert(
       fc.asyncProperty(entries, async (list) => {
         const disk = new CrashableFileSystem();
@@ -290,7 +290,7 @@ describe('sorted run', () => {
     expect(run.find(bytes('absent'), hashKey(bytes('absent')), unqueued)).toBeUndefined();
   });
 
-  it('is walked without leaving its blocks in the cache, and with few reads', async () => {
+  it('is scanned with few reads, and without filling the cache', async () => {
     const disk = new CrashableFileSystem();
     const cache = new BlockCache(1 << 20);
     const { run } = await openRun(disk, MANY, noCodec, PLAN, cache);
@@ -302,7 +302,7 @@ describe('sorted run', () => {
     expect(reads).toBeLessThan(40);
   });
 
-  it('lets its blocks go from the cache when it is closed', async () => {
+  it('close() removes its blocks from the cache', async () => {
     const cache = new BlockCache(1 << 20);
     const opened = await openRun(new CrashableFileSystem(), MANY, noCodec, PLAN, cache);
     for (let i = 0; i < 20_000; i += 1000) lookUp(opened, MANY.entries[i]![0]);
@@ -353,7 +353,7 @@ describe('writing a run', () => {
     expect(failures).toContain('sync-directory ');
   });
 
-  it('moves a value from another file unread, and keeps a pointer that is not moved', async () => {
+  it('relocates a value without decompressing it, and keeps the pointer of another value', async () => {
     const disk = new CrashableFileSystem();
     const zstd = new ZstdCodec();
     const { run, values } = await openRun(
@@ -437,7 +437,7 @@ describe('a damaged run', () => {
     await run.verify();
   });
 
-  it('fails verification against another description', async () => {
+  it('fails verification if the description in the manifest differs', async () => {
     for (const change of [{ earliestDeadline: 9 }, { references: [] }, { largestKey: undefined }]) {
       const disk = new CrashableFileSystem();
       const { added, manifest } = await openRun(disk, contents);
@@ -446,7 +446,7 @@ describe('a damaged run', () => {
     }
   });
 
-  it('fails verification against the pages of another run', async () => {
+  it('fails verification if the pages in the manifest differ', async () => {
     const disk = new CrashableFileSystem();
     const { added, manifest } = await openRun(disk, contents);
     const others = [

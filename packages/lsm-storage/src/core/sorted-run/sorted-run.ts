@@ -39,7 +39,7 @@ export class SortedRun {
   readonly description: RunDescription;
   /** Its range tombstones, sorted and disjoint. They apply only to older runs. */
   readonly ranges: readonly KeyRange[];
-  /** The keys for which it has the outcome of all its sequences. */
+  /** The key range for which this file holds the merged result of all its sequences. */
   readonly window: KeyRange;
   readonly #use: RunDependencies;
   readonly #file: BlockFile;

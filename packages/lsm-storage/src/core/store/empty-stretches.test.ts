@@ -1,4 +1,7 @@
-/** Scans behind many deletions: they show what there is, and do not pass again what an earlier scan has passed. */
+/**
+ * Scans after many deletions must return the live keys, and must not rescan dead entries that an earlier scan has
+ * skipped.
+ */
 
 import fc from 'fast-check';
 import { afterEach, describe, expect, it, vi } from 'vitest';
@@ -30,7 +33,7 @@ const scan = fc.record({
 });
 
 type Scan = typeof scan extends fc.Arbitrary<infer T> ? T : never;
-/** The deadlines of the keys that are there; 0: none. */
+/** The deadline of each live key, or 0 if it has none. */
 type Model = ReadonlyMap<number, number>;
 
 function expectAsModel(
@@ -58,8 +61,8 @@ function expectAsModel(
 
 afterEach(() => vi.restoreAllMocks());
 
-describe('scans behind deletions', () => {
-  it('show what a sorted list has, whatever is deleted, expires and is put again meanwhile', {
+describe('scans after deletions', () => {
+  it('agree with a sorted list under any mix of deletions, expiry and new puts', {
     tags: 'thorough',
   }, async () => {
     await fc.assert(
@@ -102,7 +105,7 @@ describe('scans behind deletions', () => {
     ['the first key', 'run', false],
     ['the last key', 'run', true],
   ])(
-    'take %s of a queue in a %s again and again without passing those taken before',
+    'repeatedly take %s of a queue in a %s without rescanning the deleted keys',
     { tags: 'thorough' },
     async (_, where, reverse) => {
       const engine = await openOn(new CrashableFileSystem());
@@ -121,7 +124,9 @@ describe('scans behind deletions', () => {
     },
   );
 
-  it('take the first keys of many queues in turn, likewise', { tags: 'thorough' }, async () => {
+  it('take the first keys of many queues in turn without rescanning the deleted keys', {
+    tags: 'thorough',
+  }, async () => {
     const engine = await openOn(new CrashableFileSystem());
     const queues = Array.from({ length: 40 }, (_, i) => `queue${10 + i}/`);
     const jobs = Array.from({ length: 200 }, (_, i) => 100 + i);
@@ -140,7 +145,7 @@ describe('scans behind deletions', () => {
     await engine.close();
   });
 
-  it('show every nth deleted key as a landmark on request, and none of them the next time', async () => {
+  it('return every nth tombstone with `landmarks`, and none on the next scan', async () => {
     const engine = await openOn(new CrashableFileSystem());
     const jobs = Array.from({ length: 1000 }, (_each, i) => bytes(`job${String(i).padStart(3, '0')}`));
     await engine.batch(jobs.map((job) => ({ type: 'put', key: job, value: bytes('') })));
@@ -159,7 +164,7 @@ describe('scans behind deletions', () => {
     await engine.close();
   });
 
-  it('leave out what their caller passes, by its key and meta', async () => {
+  it('skip the entries for which `passes` returns true, given their key and meta', async () => {
     const engine = await openOn(new CrashableFileSystem());
     const metas = ['gone', 'there', 'gone', 'there'];
     await engine.batch(
@@ -170,7 +175,7 @@ describe('scans behind deletions', () => {
     await engine.close();
   });
 
-  it('return keys of their own if they pass entries of several runs, some of which a range tombstone hides', async () => {
+  it('return copied keys with `passes`, across several runs and a range tombstone', async () => {
     const engine = await openOn(new CrashableFileSystem());
     const write = async (numbers: number[]): Promise<void> => {
       await engine.batch(numbers.map((i) => ({ type: 'put', key: key(i), value: bytes('value') })));
@@ -186,7 +191,7 @@ describe('scans behind deletions', () => {
     await engine.close();
   });
 
-  it('show a value that was dropped before its deadline as of their time, where they show landmarks', async () => {
+  it('with `landmarks`, return an entry whose value was dropped although its deadline is after `now`', async () => {
     const clock = new ManualClock();
     const engine = await openOn(new CrashableFileSystem(), {}, { clock });
     const [before, deadline] = [clock.now(), clock.now() + 1000];
@@ -200,7 +205,7 @@ describe('scans behind deletions', () => {
   });
 
   it.each(['the memtable', 'an older memtable', 'a run'])(
-    'pass a deleted range in %s without a look at its keys',
+    'skip a deleted range in %s without visiting its keys',
     async (where) => {
       const disk = new CrashableFileSystem();
       const clock = new ManualClock();

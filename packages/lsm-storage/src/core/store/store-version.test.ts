@@ -12,7 +12,7 @@ import { StoreVersion } from './store-version.ts';
 
 const newMemtable = (): Memtable => new Memtable(new SlabPool(64, 0), 1);
 
-describe('versions', () => {
+describe('store versions', () => {
   function begin(): { gone: StorePart[]; make: (...memtables: Memtable[]) => StoreVersion; lifetimes: Lifetimes } {
     const gone: StorePart[] = [];
     const lifetimes = new Lifetimes((part) => gone.push(part));
@@ -33,7 +33,7 @@ describe('versions', () => {
     return { gone, make, lifetimes };
   }
 
-  it('let a part go with the last version that has it, and not before', () => {
+  it('free a part when the last version that contains it is released, and not earlier', () => {
     const { gone, make, lifetimes } = begin();
     const [first, second] = [newMemtable(), newMemtable()];
     const older = make(first);
@@ -73,7 +73,7 @@ describe('versions', () => {
     );
   });
 
-  it('stay for as long as anybody holds them', () => {
+  it('stay alive until every holder has released them', () => {
     const { gone, make } = begin();
     const memtable = newMemtable();
     const version = make(memtable);
@@ -88,7 +88,7 @@ describe('versions', () => {
   });
 });
 
-describe('files', () => {
+describe('obsolete parts of a store', () => {
   const OPTIONS = { separateBytes: 50, blockBytes: 128 };
 
   async function replaced(disk: CrashableFileSystem): Promise<{ engine: StorageEngine; old: string[] }> {
@@ -107,7 +107,7 @@ describe('files', () => {
     await engine.compact();
   }
 
-  it('that were replaced go when nobody reads them any more: not while a snapshot does', async () => {
+  it('replaced files stay until a snapshot that reads them is released', async () => {
     const disk = new CrashableFileSystem();
     const { engine, old } = await replaced(disk);
     const snapshot = engine.snapshot();
@@ -121,7 +121,7 @@ describe('files', () => {
     await engine.close();
   });
 
-  it('… nor an iterator, closed or read to its end', async () => {
+  it('replaced files stay until an iterator is closed or read to its end', async () => {
     for (const ends of ['closed', 'read'] as const) {
       const disk = new CrashableFileSystem();
       const { engine, old } = await replaced(disk);
@@ -137,7 +137,7 @@ describe('files', () => {
     }
   });
 
-  it('… nor a get that waits for the disk', async () => {
+  it('replaced files stay until a pending get() has read them', async () => {
     const disk = new CrashableFileSystem();
     const { engine, old } = await replaced(disk);
     await engine.close();
@@ -151,7 +151,7 @@ describe('files', () => {
     await cold.close();
   });
 
-  it('left behind by a store that was closed while they were read are removed at the next opening', async () => {
+  it('replaced files that a snapshot still held at close() are removed by the next open', async () => {
     const disk = new CrashableFileSystem();
     const { engine, old } = await replaced(disk);
     engine.snapshot();
@@ -164,7 +164,7 @@ describe('files', () => {
     await again.close();
   });
 
-  it('give the memory of memtables back with the last reader', async () => {
+  it('a flushed memtable keeps its memory until its last reader is released', async () => {
     const engine = await openOn(new CrashableFileSystem(), OPTIONS);
     await engine.put(bytes('k'), bytes('in a memtable'));
     const snapshot = engine.snapshot();

@@ -4,7 +4,7 @@ import { Memtable } from '../memtable/memtable.ts';
 import { SlabPool } from '../memtable/slab-pool.ts';
 import { Store } from './store.ts';
 
-it('an empty memtable stays in its place when a later write is refused, or a flush would claim what is not in a run', () => {
+it('Store.forget does not renumber an older empty memtable, whose flush would otherwise claim unflushed sequences', () => {
   const slabs = new SlabPool(64, 0);
   const parts = { memtable: new Memtable(slabs, 5), runFiles: [], valueFiles: [] };
   const position = { flushedSequence: 4, oldestSegment: 1, nextFileNumber: 1 };

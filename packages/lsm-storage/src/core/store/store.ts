@@ -336,7 +336,7 @@ export class Store {
     for (const file of addedFiles) this.files.add(file);
     for (const file of newValueFiles) this.#valueFiles.set(file.description.number, file);
     const memtables = this.#current.memtables.filter((memtable) => !flushed.includes(memtable));
-    // This goes before the removal of the other files, which may have the last tombstones for their keys.
+    // Mark the files before any other file is removed, because those may have the last tombstones for their keys.
     this.#obsolete.markIfHeld(replaced, (file) => this.#lifetimes.isHeld(file));
     this.#become(this.#newVersion(memtables, runs, addedFiles, [...flushed, ...removedFiles]));
     return bytesOf(descriptionsOf(freed));

@@ -8,10 +8,10 @@ import type { FileSystem } from '../ports/file-system.ts';
 import type { ValueFileDescription } from '../ports/manifest.ts';
 import { valueFile } from './value-file.ts';
 
-/** After a value that did not become smaller, at most this many that look random are stored without a try. */
+/** After an incompressible value, at most this many values that look random are stored without trying to compress them. */
 const MAX_SKIPPED = 32;
 const SAMPLES = 256;
-/** Random samples have 162 different bytes, give or take 5. With an eighth of zeros among them they have 149. */
+/** A sample of random data has 162 distinct bytes, give or take 5. If an eighth of the bytes are zeros, it has 149. */
 const MIN_DIFFERENT = 150;
 
 export class ValueFileWriter {
@@ -40,7 +40,7 @@ export class ValueFileWriter {
 
   /** Adds a value, compressed if that is worthwhile. */
   append(value: Uint8Array): ValuePointer {
-    // Photographs and encrypted values tend to come in series. A try to compress one costs more than to write it.
+    // Photographs and encrypted values tend to come in series. Trying to compress one costs more than writing it.
     const skips = this.#skipsLeft > 0 && looksRandom(value);
     const stored = skips ? { bytes: value, codec: 0 } : storedBytes(value, this.#codec);
     if (skips) this.#skipsLeft--;
@@ -76,7 +76,10 @@ export class ValueFileWriter {
 
 const seen: Uint8Array = new Uint8Array(256);
 
-/** Samples bytes at even distances. It cannot see that random parts repeat, so it only confirms a failed try. */
+/**
+ * Samples bytes at even distances. It cannot detect repeated random parts, so it is used only after compression has
+ * failed.
+ */
 function looksRandom(value: Uint8Array): boolean {
   seen.fill(0);
   let different = 0;

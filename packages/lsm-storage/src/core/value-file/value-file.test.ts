@@ -29,7 +29,7 @@ async function write(values: readonly Uint8Array[], codec: Codec = noCodec): Pro
 const zeros = (length: number): Uint8Array => new Uint8Array(length);
 
 describe('value file', () => {
-  it('tries to compress few values of a random series, and misses no text or half-empty value in it', async () => {
+  it('skips compression for most values of a random series, but still compresses text and half-empty values', async () => {
     const random = seededRandom(1);
     const noise = (length: number): Uint8Array => zeros(length).map(() => 256 * random());
     const series = Array.from({ length: 66 }, () => noise(1000));
@@ -46,7 +46,7 @@ describe('value file', () => {
   it.each([
     ['none', noCodec],
     ['zstd', new ZstdCodec()],
-  ])('gives back its values, compressed with %s', async (_, codec) => {
+  ])('round-trips its values with the codec %s', async (_, codec) => {
     const values = fc.array(fc.uint8Array({ maxLength: 2000, size: 'max' }), { minLength: 1, maxLength: 10 });
     await fc.assert(
       fc.asyncProperty(values, async (list) => {
@@ -91,7 +91,7 @@ describe('value file', () => {
     expect(pointers[1]!.storedLength).toBeLessThan(100);
   });
 
-  it('is not there without values', async () => {
+  it('is not created without values', async () => {
     const disk = new CrashableFileSystem();
     expect(await new ValueFileWriter(disk, noCodec, 7).finish()).toBeUndefined();
     expect(await disk.list('')).toEqual([]);
@@ -115,8 +115,8 @@ describe('value file', () => {
   });
 
   it.each([
-    ['once, where half of the cache is empty', 1 << 20, 1],
-    ['at every read, where it is not', 40_000, 3],
+    ['once, if half of the cache is empty', 1 << 20, 1],
+    ['at every read, if the cache has less room', 40_000, 3],
   ])('is decompressed %s', async (_, capacity, times) => {
     const zstd = new ZstdCodec();
     let decompressed = 0;
@@ -156,31 +156,28 @@ describe('value file', () => {
   it.each([
     ['forward', 1],
     ['in reverse', -1],
-  ])(
-    'gives a scan %s many values with a read, also where some are skipped, and few where most are',
-    async (_, step) => {
-      const values = Array.from({ length: 400 }, (_each, i) => zeros(1000 + (i % 50)).fill(i));
-      values[201] = zeros(100_000).fill(5);
-      const { disk, pointers, description } = await write(values);
-      const file = await ValueFile.open({ fileSystem: disk, codec: noCodec, cache: new BlockCache(0) }, description);
-      const bytesRead: number[] = [];
-      disk.observe(({ operation, bytes = 0 }) => void (operation === 'read' && bytesRead.push(bytes)));
-      const readsFor = (every: number): number => {
-        const window = new BlockWindow();
-        bytesRead.length = 0;
-        for (let i = step > 0 ? 0 : 399; i >= 0 && i < 400; i += step * every) {
-          expect(Buffer.compare(file.readForScan(pointers[i]!, window), values[i]!), `value ${i}`).toBe(0);
-        }
-        return bytesRead.length;
-      };
-      expect(readsFor(1)).toBeLessThan(30);
-      expect(readsFor(2)).toBeLessThan(30);
-      readsFor(50);
-      expect(Math.max(...bytesRead.filter((bytes) => bytes < 100_000))).toBeLessThan(1100);
-    },
-  );
+  ])('serves a scan %s with few reads, and stops reading ahead if most values are skipped', async (_, step) => {
+    const values = Array.from({ length: 400 }, (_each, i) => zeros(1000 + (i % 50)).fill(i));
+    values[201] = zeros(100_000).fill(5);
+    const { disk, pointers, description } = await write(values);
+    const file = await ValueFile.open({ fileSystem: disk, codec: noCodec, cache: new BlockCache(0) }, description);
+    const bytesRead: number[] = [];
+    disk.observe(({ operation, bytes = 0 }) => void (operation === 'read' && bytesRead.push(bytes)));
+    const readsFor = (every: number): number => {
+      const window = new BlockWindow();
+      bytesRead.length = 0;
+      for (let i = step > 0 ? 0 : 399; i >= 0 && i < 400; i += step * every) {
+        expect(Buffer.compare(file.readForScan(pointers[i]!, window), values[i]!), `value ${i}`).toBe(0);
+      }
+      return bytesRead.length;
+    };
+    expect(readsFor(1)).toBeLessThan(30);
+    expect(readsFor(2)).toBeLessThan(30);
+    readsFor(50);
+    expect(Math.max(...bytesRead.filter((bytes) => bytes < 100_000))).toBeLessThan(1100);
+  });
 
-  it('has a scan hold what it read of some files only', () => {
+  it('BlockWindows keeps read-ahead windows for a limited number of files', () => {
     const windows = new BlockWindows();
     const first = windows.on(0);
     expect(windows.on(0)).toBe(first);
@@ -188,7 +185,7 @@ describe('value file', () => {
     expect(windows.on(0)).not.toBe(first);
   });
 
-  it('gives up a value as it is stored, to be moved', async () => {
+  it('readStored() returns a value in its stored form, which can be appended to another file', async () => {
     const zstd = new ZstdCodec();
     const { disk, pointers, description } = await write([zeros(5000)], zstd);
     const file = await ValueFile.open({ fileSystem: disk, codec: noCodec, cache: new BlockCache(0) }, description);
@@ -202,7 +199,7 @@ describe('value file', () => {
     expect(target.read(moved, 'disk')).toEqual(zeros(5000));
   });
 
-  it('shows every changed bit', async () => {
+  it('detects every single-bit flip', async () => {
     const { disk, description, pointers } = await write([zeros(10), zeros(5)]);
     const original = disk.contents(valueFileName(7));
     const unharmed = await ValueFile.open({ fileSystem: disk, codec: noCodec, cache: new BlockCache(0) }, description);
@@ -219,7 +216,7 @@ describe('value file', () => {
     expect(unharmed.read(pointers[1]!, 'disk')).toEqual(zeros(5));
   });
 
-  it('refuses a pointer to a value of another length, and a count that the manifest does not have', async () => {
+  it('rejects a pointer with a wrong value length, and a value count that differs from the manifest', async () => {
     const { disk, pointers, description } = await write([zeros(500)]);
     const file = await ValueFile.open({ fileSystem: disk, codec: noCodec, cache: new BlockCache(0) }, description);
     expect(() => file.read({ ...pointers[0]!, rawLength: 499 }, 'disk')).toThrow('a value of 499 bytes was expected');
@@ -230,7 +227,7 @@ describe('value file', () => {
     await expect(counted.verify()).rejects.toThrow('the manifest recorded 2 values');
   });
 
-  it('refuses a value that is shorter than its block says, and does not show the bytes behind it', async () => {
+  it('rejects a value that is shorter than its block header declares', async () => {
     const disk = new CrashableFileSystem();
     const writer = new ValueFileWriter(disk, noCodec, 7);
     const pointer = writer.appendPacked(new PackedValue(zeros(100), 0, 200));

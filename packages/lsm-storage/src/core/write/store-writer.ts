@@ -137,7 +137,8 @@ export class StoreWriter {
     });
     const found = searches.map((search) => presentOrFailing(store.current, search));
     if (arePresent(found) && !searches.some(({ hash }) => this.#waiting.holdsBack(hash))) {
-      // As many microtasks as in `apply`, so that the writes of one key resolve in the order of their decisions.
+      // This takes as many microtasks as `apply`, so that the writes of one key resolve in the order of their
+      // decisions.
       return this.#decideBatch(searches, found, decide).then(ignore);
     }
     const hashes = new Set(searches.map(({ hash }) => hash));
@@ -265,7 +266,7 @@ export class StoreWriter {
     if (other !== undefined) {
       checkEntry(other.key, NO_BYTES, other.value, 0);
       const freeing = offered.makesRoom ?? kept.value === undefined;
-      // If it is refused, so is every later write. The caller learns that from the next one.
+      // If this write is refused, so is every later one. The caller learns of it from the write of the key below.
       this.#write(other.key, hashKey(other.key), NO_BYTES, 0, other.value, freeing).catch(ignore);
     }
     const acknowledged = this.#write(key, hash, meta, kept.deadline ?? 0, kept.value, offered.makesRoom);

@@ -11,7 +11,7 @@ const random = seededRandom(1);
 const noise = (length: number): Uint8Array => Uint8Array.from({ length }, () => 256 * random());
 const text = (length: number): Uint8Array => bytes('the same again, '.repeat(length / 16));
 
-/** Counts what it is asked to compress. */
+/** A zstd codec that counts its calls of `compress`. */
 class CountingCodec extends ZstdCodec {
   calls = 0;
 
@@ -22,7 +22,7 @@ class CountingCodec extends ZstdCodec {
 }
 
 describe('value packer', () => {
-  it('packs what becomes smaller, from the given length to 64 KiB', () => {
+  it('packs compressible values from minBytes to 64 KiB', () => {
     const packer = new ValuePacker(new ZstdCodec(), 4096);
     expect(packer.pack(text(4080))).toBeUndefined();
     for (const length of [4096, 10_000, 65_536]) expect(packer.pack(text(length))!.length).toBeLessThan(length / 8);
@@ -37,13 +37,13 @@ describe('value packer', () => {
     const engine = await openOn(new CrashableFileSystem(), {}, { codec });
     for (let i = 0; i < 50; i++) await engine.put(bytes(`key ${i}`), frame);
     await engine.flush();
-    // The one block of entries.
+    // The only call compresses the block of entries.
     expect(codec.calls).toBe(1);
     expect(engine.getSync(bytes('key 7'))).toEqual(frame);
     await engine.close();
   });
 
-  it('tries ever fewer of values that do not become smaller, and all again after one that did', () => {
+  it('backs off after incompressible values, and tries every value again after a compressible one', () => {
     const codec = new CountingCodec();
     const packer = new ValuePacker(codec, 4096);
     const incompressible = noise(5000);

@@ -34,7 +34,7 @@ describe('a conditional batch', () => {
       return keys.map((key) => ({ type: 'put', key: bytes(key), value }));
     });
 
-  it('keeps its place among the writes of each key, and holds up no other key', async () => {
+  it('keeps its place among the writes of each key, and delays no write of another key', async () => {
     const { engine, reads } = await storeOnDisk(['a', 'b']);
     const writes = [append(engine, 'a', 'x'), join(engine, 'a', 'b', 'new'), append(engine, 'new', 'y')];
     writes.push(join(engine, 'new', 'other'));
@@ -47,7 +47,7 @@ describe('a conditional batch', () => {
     expect(Object.fromEntries(contentsOf(engine))).toEqual(all);
   });
 
-  it('sees writes that are not acknowledged, and resolves only when they are', async () => {
+  it('sees unacknowledged writes, and resolves only once they are acknowledged', async () => {
     const { engine } = await storeOnDisk([]);
     void engine.put(bytes('a'), bytes('x'));
     let seen: string | undefined;
@@ -58,7 +58,7 @@ describe('a conditional batch', () => {
     expect([seen, valueAt(engine, 'a')]).toEqual(['x', 'x']);
   });
 
-  it('writes nothing if a read fails, and lets later writes of its keys go on', async () => {
+  it('writes nothing if a read fails, and does not block later writes of its keys', async () => {
     const { engine, reads } = await storeOnDisk(['a', 'b']);
     const failed = codeOf(() => join(engine, 'a', 'b', 'new'));
     const later = append(engine, 'new', 'y');
@@ -69,8 +69,8 @@ describe('a conditional batch', () => {
   });
 });
 
-describe('a decision that waits for the disk', () => {
-  it('reads side by side with others, and holds up no write of another key', async () => {
+describe('an apply() that waits for the disk', () => {
+  it('reads concurrently with others, and delays no write of another key', async () => {
     const { engine, reads } = await storeOnDisk(['a', 'b']);
     const cold = [append(engine, 'a', 'x'), append(engine, 'b', 'y')];
     await append(engine, 'new', 'z');
@@ -81,7 +81,7 @@ describe('a decision that waits for the disk', () => {
     expect(Object.fromEntries(contentsOf(engine))).toEqual({ a: '-x', b: '-y', new: 'z', other: 'p' });
   });
 
-  it('logs an entry alongside only if it writes, and that entry does not wait for a later batch', async () => {
+  it('logs the `alongside` entry only if it writes, and that entry does not wait for a later batch', async () => {
     const { engine, reads } = await storeOnDisk(['a', 'b']);
     const apply = (key: string, decision: 'keep' | 'replace') => {
       const alongside = () => ({ key: bytes(`log of ${key}`), value: bytes('+') });
@@ -110,7 +110,7 @@ describe('a decision that waits for the disk', () => {
     expect(valueAt(engine, 'a')).toBe('-x');
   });
 
-  it('stops giving way once a batch waits for it, because all later writes wait for the batch', async () => {
+  it('loses its background priority once a batch waits for it, because all later writes wait for the batch', async () => {
     const keys = Array.from({ length: 20 }, (_, n) => `key${n}`);
     const { engine, reads } = await storeOnDisk(keys);
     const [offered, options] = [{ meta: NO_META, value: NO_META }, { needs: 'meta', background: true } as const];
@@ -123,7 +123,7 @@ describe('a decision that waits for the disk', () => {
     await Promise.all([...writes, barrier]);
   });
 
-  it('stops giving way once a request waits for it to write the same key', async () => {
+  it('loses its background priority once a request waits for it to write the same key', async () => {
     const keys = Array.from({ length: 20 }, (_, n) => `key${n}`);
     const { engine, reads } = await storeOnDisk(keys);
     const [offered, options] = [{ meta: NO_META, value: NO_META }, { needs: 'meta', background: true } as const];
@@ -137,7 +137,7 @@ describe('a decision that waits for the disk', () => {
     await Promise.all([...writes, request]);
   });
 
-  it('has copied its arguments, as have the writes behind it', async () => {
+  it('copies its arguments, as do the writes queued behind it', async () => {
     const { engine, reads } = await storeOnDisk(['a']);
     const [key, value, other] = [bytes('a'), bytes('v'), bytes('b')];
     const writes = [
@@ -150,7 +150,7 @@ describe('a decision that waits for the disk', () => {
     expect(Object.fromEntries(contentsOf(engine))).toEqual({ a: 'v', b: 'v' });
   });
 
-  it('fails alone if its read fails', async () => {
+  it('does not affect the next write of its key if its read fails', async () => {
     const { engine, reads } = await storeOnDisk(['a']);
     const failing = codeOf(() => append(engine, 'a', 'x'));
     await turns();
@@ -161,7 +161,7 @@ describe('a decision that waits for the disk', () => {
     expect([await failing, valueAt(engine, 'a')]).toEqual(['IO_ERROR', '-y']);
   });
 
-  it('is made before the store closes', async () => {
+  it('completes before the store closes', async () => {
     const { disk, engine, reads } = await storeOnDisk(['a']);
     const writing = append(engine, 'a', 'x');
     const closing = engine.close();
@@ -177,7 +177,7 @@ describe('a lookup that waits for the disk', () => {
     ['in a memtable', false],
     ['flushed', true],
   ])(
-    'answers as of its call, or as of its end if it asks for the latest, when the newer write is %s',
+    'returns the value as of its call, or the newer value with `latest`, when the newer write is %s',
     async (_, flushes) => {
       const { engine, reads } = await storeOnDisk(['a']);
       const lookups = [engine.get(bytes('a')), engine.get(bytes('a'), undefined, { latest: true })];
@@ -193,7 +193,7 @@ describe('a lookup that waits for the disk', () => {
 });
 
 it.each([1, 2, 3, 4, 5, 6])(
-  'writes take effect and are answered in the order of their calls, and none blocks, when reads end in any order (seed %i)',
+  'writes apply and resolve in call order, with no synchronous read, when reads end in any order (seed %i)',
   { tags: 'thorough' },
   async (seed) => {
     const random = seededRandom(seed);

@@ -1,7 +1,7 @@
 /**
- * The order of calls to the disk that durability hangs on, read off a trace of a busy store: run written, synced, its
- * name synced, manifest committed, and only then the files removed that it replaces; a segment's file and name synced
- * before anything in it is acknowledged; one write and one sync per group.
+ * Checks, on a trace of a busy store, the order of disk calls on which durability depends. A run is written and synced,
+ * its directory is synced, the manifest is committed, and only then are the replaced files removed. A segment and its
+ * directory are synced before any of its writes is acknowledged. Each group takes one write and one sync.
  */
 
 import { describe, expect, it } from 'vitest';
@@ -56,13 +56,13 @@ function positions(trace: readonly Event[], operation: string, path: string): nu
   });
 }
 
-/** Zeros are written as far as a multiple of what a segment may be longer than its frames. */
+/** True for a write of preallocated zeros, which ends at a multiple of `memtableBytes`. */
 function isRoom({ position, bytes: length }: DiskCall): boolean {
   return position !== 0 && (position! + length!) % OPTIONS.memtableBytes === 0;
 }
 
-describe('the order of calls', () => {
-  it('of a run and its value file: written, synced, name synced, committed', async () => {
+describe('the order of disk calls', () => {
+  it('for a run and its value file: write, sync, directory sync, then the manifest commit', async () => {
     const { trace, stats } = await traceBusyStore();
     expect(stats.flushes).toBeGreaterThan(3);
     expect(stats.compactions).toBeGreaterThan(2);
@@ -86,9 +86,9 @@ describe('the order of calls', () => {
     expect(files).toBeGreaterThan(stats.flushes + stats.compactions);
   });
 
-  it('of removals: a file goes only after a commit that no longer needs it', async () => {
+  it('for removals: a file is removed only after a commit that makes it obsolete', async () => {
     const { trace } = await traceBusyStore();
-    // What was never committed, such as the file of a compaction given up at closing, is nobody's.
+    // Ignore files that were never committed, such as the output of a compaction that close() cancelled.
     const committed = new Set(trace.flatMap((event) => (event.kind === 'commit' ? event.edit.addedRuns : [])));
     const runs = new Set([...committed].map(({ run }) => runFileName(run.number)));
     const values = [...committed].flatMap(({ valueFile }) => (valueFile === undefined ? [] : [valueFile.number]));
@@ -109,7 +109,7 @@ describe('the order of calls', () => {
     expect(removed).toBeGreaterThan(10);
   });
 
-  it('of a segment: file and name are synced before its first group is written', async () => {
+  it('for a segment: the file and its directory are synced before its first group is written', async () => {
     const { trace } = await traceBusyStore();
     const segments = trace.flatMap((event) => {
       return event.kind === 'call' && event.operation === 'create' && event.path.endsWith('.log') ? [event.path] : [];
@@ -120,20 +120,20 @@ describe('the order of calls', () => {
         return event.kind === 'call' && event.path === path ? [{ operation: event.operation, at }] : [];
       });
       const begun = own.slice(0, 6).map((call) => call.operation);
-      // Room is made for the group, by zeros or by length, before it is written.
+      // Space for the group is preallocated, by writing zeros or by extending the file, before the group is written.
       expect(begun).toEqual(['create', 'write', 'sync', expect.stringMatching(/write|truncate/), 'write', 'sync']);
       const nameSynced = positions(trace, 'sync-directory', '').find((at) => at > own[0]!.at)!;
       expect(nameSynced).toBeLessThan(own[4]!.at);
     }
   });
 
-  it('of a group: one write, one sync, then the acknowledgement', async () => {
+  it('for a group: one write, one sync, then the acknowledgement', async () => {
     const { trace, stats, bursts } = await traceBusyStore();
     expect(stats.groups).toBe(bursts);
     let unsynced = 0;
     let writes = 0;
     let segments = 0;
-    /** Where the zeros begin that were written last: the frame before them comes next. */
+    /** The offset of the zeros that were written last. The next write is the frame that ends there. */
     let zeros: number | undefined;
     for (const event of trace) {
       if (event.kind === 'acknowledged') expect(unsynced).toBe(0);
