@@ -27,7 +27,7 @@ export function codecContract(primitives: TestPrimitives, factory: SubjectFactor
       }
     });
 
-    test('returns bytes that stay valid until it compresses again', async (codec) => {
+    test('the result of compress() stays valid until the next compress()', async (codec) => {
       const other = new Uint8Array(codec.compress(new Uint8Array(1000).fill(2)));
       const compressed = codec.compress(new Uint8Array(1000).fill(1));
       codec.decompress(other, new Uint8Array(1000));

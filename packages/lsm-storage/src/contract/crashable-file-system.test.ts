@@ -13,7 +13,7 @@ async function write(disk: CrashableFileSystem, path: string, bytes: Uint8Array,
   await file.close();
 }
 
-/** What a file may hold after power losses with many seeds; `undefined` where it is gone. */
+/** Returns the contents of a file after a power loss, once for each of many seeds; `undefined` if the file is gone. */
 async function outcomes(disk: CrashableFileSystem, path: string): Promise<(Uint8Array | undefined)[]> {
   const found: (Uint8Array | undefined)[] = [];
   for (let seed = 0; seed < SEEDS; seed++) {
@@ -23,7 +23,7 @@ async function outcomes(disk: CrashableFileSystem, path: string): Promise<(Uint8
   return found;
 }
 
-it('lengthens a file without allocating its zeros', async () => {
+it('truncate() lengthens a file without allocating its zeros', async () => {
   const disk = new CrashableFileSystem();
   await write(disk, 'a', Uint8Array.of(1, 2, 3), true);
   const file = await disk.open('a', 'modify');
@@ -39,7 +39,7 @@ it('lengthens a file without allocating its zeros', async () => {
 });
 
 describe('power loss', () => {
-  it('keeps what was synced, and the name that was synced', async () => {
+  it('keeps synced bytes and synced names', async () => {
     const disk = new CrashableFileSystem();
     await write(disk, 'a', new Uint8Array(10_000).fill(1), true);
     await disk.syncDirectory('');
@@ -48,7 +48,7 @@ describe('power loss', () => {
     }
   });
 
-  it('may lose a name that was not synced, with its synced bytes', async () => {
+  it('may lose a file whose name was not synced, even if its bytes were', async () => {
     const disk = new CrashableFileSystem();
     await write(disk, 'a', new Uint8Array(100).fill(1), true);
     const found = await outcomes(disk, 'a');
@@ -56,7 +56,7 @@ describe('power loss', () => {
     expect(found.some((bytes) => bytes !== undefined)).toBe(true);
   });
 
-  it('keeps any subset of unsynced pages, in part or whole, and any size between', async () => {
+  it('keeps any subset of unsynced pages, whole or torn, and any size from the old to the new one', async () => {
     const disk = new CrashableFileSystem();
     await write(disk, 'a', new Uint8Array(3 * 4096).fill(1), true);
     await disk.syncDirectory('');
@@ -91,7 +91,7 @@ describe('power loss', () => {
     expect([...seen].sort()).toEqual(['a,b:2', 'b:1']);
   });
 
-  it('leaves a file with two names one file, with either, both or none of them', async () => {
+  it('keeps both, one or neither of two hard links, and two survivors share one file', async () => {
     const disk = new CrashableFileSystem();
     await write(disk, 'a', new Uint8Array(2000).fill(1), false);
     await disk.link('a', 'b');
@@ -109,7 +109,7 @@ describe('power loss', () => {
     expect(disk.contents('b')[0]).toBe(1);
   });
 
-  it('is the same for the same seed', async () => {
+  it('has the same outcome for the same seed', async () => {
     const disk = new CrashableFileSystem();
     await write(disk, 'a', new Uint8Array(50_000).fill(3), false);
     await write(disk, 'b', new Uint8Array(50_000).fill(4), false);
@@ -120,7 +120,7 @@ describe('power loss', () => {
     expect(await names()).toEqual(await names());
   });
 
-  it('in the midst of a call leaves the call unsynced, and every later one fails', async () => {
+  it('during a sync leaves the write unsynced, and fails every later call', async () => {
     const disk = new CrashableFileSystem();
     await write(disk, 'a', Uint8Array.of(1), true);
     await disk.syncDirectory('');
@@ -133,7 +133,7 @@ describe('power loss', () => {
     expect([...found].sort()).toEqual([1, 2]);
   });
 
-  it('shows every call to the observer, and fails those it refuses without effect', async () => {
+  it('the observer sees every call, and a call has no effect if the observer throws', async () => {
     const disk = new CrashableFileSystem();
     const calls: DiskCall[] = [];
     disk.observe((call) => {
@@ -150,7 +150,7 @@ describe('power loss', () => {
 });
 
 describe('power loss, part by part', () => {
-  /** A synced file of two pages, then both written anew, a third added, and a new file beside it: five parts. */
+  /** Returns a disk with five unsynced parts. They come from two overwritten pages, an appended page and a new file. */
   async function drafted(): Promise<CrashableFileSystem> {
     const disk = new CrashableFileSystem();
     await write(disk, 'a', new Uint8Array(8192).fill(1), true);
@@ -160,7 +160,7 @@ describe('power loss, part by part', () => {
     return disk;
   }
 
-  /** The first byte of each page of `a`, and whether there is a `b`. */
+  /** Returns the first byte of each page of `a` after a power loss, and the bytes of `b` if that file survives. */
   async function found(disk: CrashableFileSystem, keeps: (part: number) => boolean): Promise<string> {
     const after = disk.surviving(new Survival(keeps));
     const contents = after.contents('a');
@@ -168,13 +168,13 @@ describe('power loss, part by part', () => {
     return (await after.exists('b')) ? `${pages} ${after.contents('b').join('')}` : pages;
   }
 
-  it('keeps all, none, or just those that are asked for', async () => {
+  it('surviving() keeps exactly the unsynced parts that the Survival chooses', async () => {
     const disk = await drafted();
     expect(disk.unsyncedParts()).toBe(5);
     expect(await found(disk, () => true)).toBe('222 3333333333');
     expect(await found(disk, () => false)).toBe('11-');
     const alone = await Promise.all([0, 1, 2, 3, 4].map((only) => found(disk, (part) => part === only)));
-    // The name alone: a file of which no byte was synced. The page of a file whose name is lost is lost with it.
+    // If only the name of `b` survives, the file is empty. If only its page survives, the file is lost.
     expect(alone).toEqual(['11- ', '21-', '12-', '112', '11-']);
   });
 

@@ -70,7 +70,7 @@ export class CrashableFileSystem implements FileSystem {
     this.#root = root;
   }
 
-  /** Replaces the observer; `undefined` for none. */
+  /** Replaces the observer; `undefined` removes it. */
   observe(observer: DiskObserver | undefined): void {
     this.#observer = observer;
   }

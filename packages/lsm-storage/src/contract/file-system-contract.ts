@@ -10,7 +10,7 @@ export function fileSystemContract(primitives: TestPrimitives, factory: SubjectF
     it(name, () => withSubject(factory, body));
 
   describe('file system: files', () => {
-    test('reads back what was written, at any position', async (fileSystem) => {
+    test('reads back written bytes at any position', async (fileSystem) => {
       const file = await created(fileSystem, 'a', [1, 2, 3, 4, 5]);
       expect([...(await file.read(1, 3))]).toEqual([2, 3, 4]);
       expect([...file.readSync(1, 3)]).toEqual([2, 3, 4]);
@@ -19,7 +19,7 @@ export function fileSystemContract(primitives: TestPrimitives, factory: SubjectF
       await file.close();
     });
 
-    test('reads fewer bytes only at the end', async (fileSystem) => {
+    test('returns fewer bytes than requested only at the end of the file', async (fileSystem) => {
       const file = await created(fileSystem, 'a', [1, 2, 3]);
       expect([...(await file.read(2, 10))]).toEqual([3]);
       expect([...file.readSync(2, 10)]).toEqual([3]);
@@ -29,7 +29,7 @@ export function fileSystemContract(primitives: TestPrimitives, factory: SubjectF
       await file.close();
     });
 
-    test('reads the same into memory that it is given', async (fileSystem) => {
+    test('reads into a buffer that the caller provides', async (fileSystem) => {
       const file = await created(fileSystem, 'a', [1, 2, 3]);
       const memory = new Uint8Array(10).fill(7);
       expect([...file.readSync(1, 2, memory)]).toEqual([2, 3]);
@@ -70,7 +70,7 @@ export function fileSystemContract(primitives: TestPrimitives, factory: SubjectF
       await file.close();
     });
 
-    test('fills a gap with zeros, also where a truncated end was', async (fileSystem) => {
+    test('fills a gap with zeros, also after a truncation', async (fileSystem) => {
       const file = await created(fileSystem, 'a', [1, 2, 3, 4]);
       await file.truncate(1);
       expect(await file.size()).toBe(1);
@@ -96,7 +96,7 @@ export function fileSystemContract(primitives: TestPrimitives, factory: SubjectF
       await writer.close();
     });
 
-    test('refuses a closed file, and closing twice is no error', async (fileSystem) => {
+    test('refuses calls on a closed file, except a second close()', async (fileSystem) => {
       const file = await created(fileSystem, 'a', [1]);
       await file.close();
       await file.close();
@@ -126,7 +126,7 @@ export function fileSystemContract(primitives: TestPrimitives, factory: SubjectF
       await fileSystem.syncDirectory('.');
     });
 
-    test('removes a directory that is empty, and no other', async (fileSystem) => {
+    test('removeDirectory() removes only an empty directory', async (fileSystem) => {
       await fileSystem.createDirectory('d');
       await (await created(fileSystem, 'd/f', [1])).close();
       expect(await codeOf(() => fileSystem.removeDirectory('d'))).toBe('IO_ERROR');
@@ -192,7 +192,7 @@ export function fileSystemContract(primitives: TestPrimitives, factory: SubjectF
   });
 
   describe('file system: lock', () => {
-    test('lets one holder in at a time', async (fileSystem) => {
+    test('allows only one holder at a time', async (fileSystem) => {
       const lock = await fileSystem.lock('LOCK');
       expect(await codeOf(() => fileSystem.lock('LOCK'))).toBe('LOCKED');
       await lock.release();

@@ -59,7 +59,7 @@ export function manifestContract(primitives: TestPrimitives, factory: SubjectFac
       expect((await open()).state.openings ?? openings).toEqual(openings);
     });
 
-    test('gives back runs, value files, pages and position, newest run first', async (open) => {
+    test('load() returns the committed runs (newest first), value files, pages and position', async (open) => {
       const { manifest } = await open();
       await manifest.commit(edit({ addedRuns: [run(1, 1, 10)], flushedSequence: 10, nextFileNumber: 2 }));
       const last = edit({ addedRuns: [run(2, 11, 20)], flushedSequence: 20, oldestSegment: 3, nextFileNumber: 3 });
@@ -82,7 +82,7 @@ export function manifestContract(primitives: TestPrimitives, factory: SubjectFac
       expect(await codeOf(() => manifest.pageKeys(2))).toBe('CORRUPTION');
     });
 
-    test('keeps a run without pages, without end and without references', async (open) => {
+    test('stores a run that has no pages, no largest key and no references', async (open) => {
       const added = run(1, 1, 10);
       const bare: AddedRun = {
         run: { ...added.run, largestKey: undefined, earliestDeadline: 0, references: [] },
@@ -110,7 +110,7 @@ export function manifestContract(primitives: TestPrimitives, factory: SubjectFac
       expect([none, noFiles]).toEqual([[], []]);
     });
 
-    test('keeps the pages of a run that is gone until it is forgotten', async (open) => {
+    test('keeps the pages of a removed run until an edit forgets the run or the manifest is reopened', async (open) => {
       const { manifest } = await open();
       await manifest.commit(edit({ addedRuns: [run(1, 1, 10), run(2, 11, 20)] }));
       await manifest.commit(edit({ removedRuns: [1] }));
@@ -121,7 +121,7 @@ export function manifestContract(primitives: TestPrimitives, factory: SubjectFac
       expect(await codeOf(() => again.page(2, 1))).toBe('CORRUPTION');
     });
 
-    test('takes value files that come without a run', async (open) => {
+    test('stores value files that are added without a run', async (open) => {
       const { manifest } = await open();
       const { valueFile, ...without } = run(1, 1, 10);
       await manifest.commit(edit({ addedRuns: [{ ...without, valueFile: undefined }] }));
@@ -144,7 +144,7 @@ export function manifestContract(primitives: TestPrimitives, factory: SubjectFac
       expectPages(again, run(1, 1, 10));
     });
 
-    test('keeps an edit whose commit resolved, without being closed', async (open, home) => {
+    test('keeps a committed edit even if the manifest is never closed', async (open, home) => {
       const { manifest } = await open();
       await manifest.commit(edit({ addedRuns: [run(1, 1, 10)], flushedSequence: 10, nextFileNumber: 2 }));
       const successor = await home.open();

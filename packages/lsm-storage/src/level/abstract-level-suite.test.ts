@@ -1,4 +1,4 @@
-/** The suite that `abstract-level` publishes for its implementations, whole, on the database and on a sublevel of it. */
+/** Runs the whole suite that `abstract-level` publishes for its implementations, on the database and on a sublevel. */
 // @module-tag thorough
 
 import { once } from 'node:events';
@@ -13,10 +13,10 @@ import tape from 'tape';
 import { temporaryDirectory } from '../node/testing/temporary-directory.ts';
 import { LsmLevel } from './lsm-level.ts';
 
-/** In memory where there is such a place: it opens a thousand databases, and asks nothing of the disk. */
+/** A RAM disk if there is one, because the suite opens a thousand databases and does not test durability. */
 const PARENT = existsSync('/dev/shm') ? '/dev/shm' : tmpdir();
 
-/** What abstract-level 3.1.1 comes to: fewer would mean that the manifest claims less, so that parts were left out. */
+/** The counts with abstract-level 3.1.1. Lower counts would mean that LsmLevel declares fewer features, so tests were skipped. */
 const TESTS = 1509;
 const MIN_ASSERTIONS = 5168;
 

@@ -8,7 +8,7 @@ import { type Bounds, keyRangeOf } from './data.ts';
 const key = fc.uint8Array({ maxLength: 3, min: 0 }).map((bytes) => bytes.map((byte) => [0, 1, 0xff][byte % 3] ?? 0));
 const bounds = fc.record({ gt: key, gte: key, lt: key, lte: key }, { requiredKeys: [] });
 
-/** As classic-level reads bounds: the inclusive one counts. */
+/** True if the candidate is within the bounds. As in classic-level, `gte` overrides `gt`, and `lte` overrides `lt`. */
 function lies(candidate: Uint8Array, { gt, gte, lt, lte }: Bounds): boolean {
   const low = (gte ?? gt) as Uint8Array | undefined;
   const high = (lte ?? lt) as Uint8Array | undefined;
@@ -16,8 +16,8 @@ function lies(candidate: Uint8Array, { gt, gte, lt, lte }: Bounds): boolean {
   return high === undefined || compareBytes(candidate, high) < (lte === undefined ? 0 : 1);
 }
 
-describe('bounds', () => {
-  it('become a half-open range of the same keys', () => {
+describe('keyRangeOf', () => {
+  it('converts bounds to a half-open range that holds the same keys', () => {
     fc.assert(
       fc.property(bounds, key, (given, candidate) => {
         const range = keyRangeOf(given);
@@ -31,13 +31,13 @@ describe('bounds', () => {
     );
   });
 
-  it('take strings as UTF-8', () => {
+  it('encodes string bounds as UTF-8', () => {
     expect(keyRangeOf({ gte: 'ä', lt: 'ö' })).toEqual({ from: Buffer.from('ä'), to: Buffer.from('ö') });
   });
 });
 
-describe('the key behind a key', () => {
-  it('of the greatest length is no longer, and nothing lies between', () => {
+describe('keyAfter', () => {
+  it('returns the next key within the length limit for a key of maximum length, and undefined for the last key', () => {
     const longest = new Uint8Array(MAX_KEY_BYTES).fill(7);
     longest.fill(0xff, 3);
     expect(keyAfter(longest)).toEqual(Uint8Array.of(7, 7, 8));

@@ -31,7 +31,7 @@ const HIGH_WATER_MARK_BYTES = 256 * 1024;
 /** Creating or moving an iterator costs as much as this many lookups. */
 const LOOKUPS_PER_SEEK = 4;
 
-/** Entries that `all` reads at once. */
+/** The number of entries that `all` reads in one batch. */
 const ENTRIES_PER_PIECE = 1000;
 
 export class ItemReader<T> {

@@ -4,7 +4,7 @@ import { StorageError } from '../core/base/errors.ts';
 import { OptionNames } from '../core/base/option-names.ts';
 import { OPEN_OPTION_NAMES, type OpenStorageOptions } from '../node/open-storage.ts';
 
-/** They tune LevelDB, so a program that was written for `classic-level` loses nothing without them. */
+/** These options only tune LevelDB, so they can be ignored for a program that was written for `classic-level`. */
 const CLASSIC_LEVEL_OPTIONS = [
   'cacheSize',
   'writeBufferSize',
@@ -21,7 +21,7 @@ const OPEN = new OptionNames<OpenStorageOptions & Record<'keyEncoding' | 'valueE
   ['passive', ...CLASSIC_LEVEL_OPTIONS],
 );
 
-/** The bounds of earlier versions of Level, and of the engine's own calls. */
+/** Names of bounds in earlier versions of Level and in the engine's own API. `clear` refuses them. */
 const FOREIGN_BOUNDS = ['start', 'end', 'from', 'to', 'prefix'];
 
 /**

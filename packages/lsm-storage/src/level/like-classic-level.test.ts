@@ -1,4 +1,4 @@
-/** What programs for `classic-level` rely on, and the suite of `abstract-level` does not check. */
+/** Tests behaviour that programs for `classic-level` rely on, and that the suite of `abstract-level` does not check. */
 import { readdirSync } from 'node:fs';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { inlineJobs } from '../core/index.ts';
@@ -25,7 +25,7 @@ async function openLevel(options: object = {}): Promise<Level> {
 }
 
 describe('a buffer may be reused as soon as the call returns', () => {
-  it('by a chained batch', async () => {
+  it('passed to a chained batch', async () => {
     const db = await openLevel();
     const [buffer, batch] = [byte(0), db.batch()];
     for (const number of [6, 7]) batch.put(buffer.fill(number), buffer);
@@ -48,7 +48,7 @@ describe('a buffer may be reused as soon as the call returns', () => {
     'keys with a signal': (db, key) => db.keys({ gt: key, signal: new AbortController().signal }).all(),
     values: (db, key) => db.values({ lte: key, reverse: true, signal: new AbortController().signal }).all(),
   };
-  it.each(Object.entries(calls))('by %s', async (_name, call) => {
+  it.each(Object.entries(calls))('passed to %s', async (_name, call) => {
     const outcomeWith = async (later: number): Promise<unknown> => {
       const [db, key] = [await openLevel(), byte(3)];
       const result = call(db, key);
@@ -58,7 +58,7 @@ describe('a buffer may be reused as soon as the call returns', () => {
     expect(await outcomeWith(9)).toEqual(await outcomeWith(3));
   });
 
-  it('by an iterator that is read later', async () => {
+  it('passed to an iterator that is read later', async () => {
     const [db, key] = [await openLevel(), byte(3)];
     const iterator = db.keys({ gte: key });
     key.fill(5);
@@ -66,7 +66,7 @@ describe('a buffer may be reused as soon as the call returns', () => {
   });
 });
 
-describe('a loop of awaited calls lets the event loop turn', () => {
+describe('a loop of awaited calls yields to the event loop', () => {
   const calls: Record<string, (db: Level) => Promise<unknown>> = {
     get: (db) => db.get(byte(1)),
     'get of a missing key': (db) => db.get(byte(9)),
@@ -95,7 +95,7 @@ describe('a loop of awaited calls lets the event loop turn', () => {
     expect(await numbersOf(db)).toBe('12345');
   });
 
-  it('and a read that waits for the turn still shows the moment of its call', async () => {
+  it('a read that yields still returns the state at the time of its call', async () => {
     const db = await openLevel();
     const reads = Array.from({ length: 2000 }, () => db.has(byte(1)));
     await db.del(byte(1));

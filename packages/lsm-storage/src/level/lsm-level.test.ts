@@ -49,8 +49,8 @@ async function damage(path: string, position: number): Promise<void> {
   await file.close();
 }
 
-describe('a Level database over the engine', () => {
-  it('holds after reopening what it held before, from the log and from runs', async () => {
+describe('LsmLevel', () => {
+  it('keeps flushed and unflushed entries across close() and open()', async () => {
     await using opened = await openLevel();
     const { db } = opened;
     await db.put('in a run', '1');
@@ -67,7 +67,7 @@ describe('a Level database over the engine', () => {
     expect(await db.hasMany(['in the log', 'nowhere', 'in a run'])).toEqual([true, false, true]);
   });
 
-  it('is opened again where it was, whichever directory the process is in by then', async () => {
+  it('reopens the same directory after the working directory has changed', async () => {
     await using directory = await memoryDirectory();
     const cwd = vi.spyOn(process, 'cwd').mockReturnValue(directory.path);
     const db = new LsmLevel('db', { jobs: inlineJobs });
@@ -80,7 +80,7 @@ describe('a Level database over the engine', () => {
     cwd.mockRestore();
   });
 
-  it('takes the compression of classic-level and of the engine, and no other', async () => {
+  it('accepts the compression values of classic-level and of the engine, and rejects others', async () => {
     const bytesWith = async (compression: LsmLevelOptions<string, string>['compression']): Promise<number> => {
       await using opened = await openLevel(compression === undefined ? {} : { compression });
       await opened.db.put('key', 'value '.repeat(1000));
@@ -96,7 +96,7 @@ describe('a Level database over the engine', () => {
     });
   });
 
-  it('makes nothing where createIfMissing is false, and leaves alone what errorIfExists finds', async () => {
+  it('creates nothing if createIfMissing is false, and leaves an existing store intact if errorIfExists is true', async () => {
     await using directory = await memoryDirectory();
     const path = join(directory.path, 'db');
     const missing = new LsmLevel(path, { createIfMissing: false });
@@ -112,7 +112,7 @@ describe('a Level database over the engine', () => {
     await made.close();
   });
 
-  it('lets one handle have the directory, and tells the other one who has it', async () => {
+  it('refuses a second open() of the directory, and names the process that holds the lock', async () => {
     await using opened = await openLevel();
     const second = new LsmLevel(opened.path);
     const error = await second.open().catch((cause: unknown) => cause);
@@ -125,7 +125,7 @@ describe('a Level database over the engine', () => {
     await second.close();
   });
 
-  it('deletes any number of entries by one write', async () => {
+  it('clear() deletes a range of any size with one write', async () => {
     await using opened = await openLevel({ memtableBytes: 16_384 });
     const { db } = opened;
     await putAll(db, 0, 2000, (i) => `value ${i}`);
@@ -142,7 +142,7 @@ describe('a Level database over the engine', () => {
     expect(await db.keys().all()).toEqual([]);
   });
 
-  it('clears with a limit from either end, and with a snapshot only what is in it', async () => {
+  it('clear() applies a limit from either end, and with a snapshot deletes only the keys of the snapshot', async () => {
     await using opened = await openLevel();
     const { db } = opened;
     await putAll(db, 0, 100, (i) => `value ${i}`);
@@ -159,7 +159,7 @@ describe('a Level database over the engine', () => {
     expect(await db.keys().all()).toEqual(['later']);
   });
 
-  it('writes a batch over two sublevels at once, and keeps sublevels apart', async () => {
+  it('writes a batch for two sublevels in one group, and keeps the sublevels separate', async () => {
     await using opened = await openLevel();
     const { db } = opened;
     const left = db.sublevel('left');
@@ -179,8 +179,8 @@ describe('a Level database over the engine', () => {
   });
 });
 
-describe('reading', () => {
-  it('answers what is in memory without a turn of the event loop', async () => {
+describe('reads of LsmLevel', () => {
+  it('get(), getMany() and has() answer from memory without yielding to the event loop', async () => {
     await using opened = await openLevel();
     const { db } = opened;
     await db.put('key', 'value');
@@ -192,7 +192,7 @@ describe('reading', () => {
     expect(turned).toBe(false);
   });
 
-  it('from the disk shows the moment of the call, and closing waits for it', async () => {
+  it('a read from disk returns the state at the time of its call, and close() waits for the read', async () => {
     await using opened = await openLevel({ cacheBytes: 0, separateBytes: 100 });
     const { db } = opened;
     const old = 'old '.repeat(1000);
@@ -215,7 +215,7 @@ describe('reading', () => {
     expect(await last).toBe(old);
   });
 
-  it('goes on through compactions as of the moment the iterator was made', async () => {
+  it('iterators and snapshots keep their state through later writes and compactions', async () => {
     await using opened = await openLevel({ memtableBytes: 8192, separateBytes: 200 });
     const { db, path } = opened;
     const valueOf = (i: number): string => `old ${i} `.repeat(i % 50);
@@ -241,7 +241,7 @@ describe('reading', () => {
     expect(filesOf(path, '.values')).toEqual([]);
   });
 
-  it('seeks in both directions, also from behind the end, and finds nothing outside of the bounds', async () => {
+  it('seek() works in both directions and after the end, and finds nothing outside the bounds', async () => {
     await using opened = await openLevel({ memtableBytes: 4096 });
     const { db } = opened;
     await putAll(db, 0, 300, (i) => `value ${i}`);
@@ -263,7 +263,7 @@ describe('reading', () => {
     expect(await reverse.all()).toEqual(['value 3', 'value 2', 'value 1', 'value 0']);
   });
 
-  it('returns pieces of a bounded size', async () => {
+  it('nextv() stops at highWaterMarkBytes', async () => {
     await using opened = await openLevel();
     const { db } = opened;
     await putAll(db, 0, 100, () => 'x'.repeat(1000));
@@ -274,7 +274,7 @@ describe('reading', () => {
     expect((await iterator.all()).length).toBe(87);
   });
 
-  it('lets other work have its turn', async () => {
+  it('a long iteration yields to the event loop', async () => {
     await using opened = await openLevel();
     const { db } = opened;
     await putAll(db, 0, 20_000, (i) => `value ${i}`);
@@ -295,7 +295,7 @@ describe('reading', () => {
     expect(turns).toBeGreaterThanOrEqual(turnsOfNext + 5);
   });
 
-  it('stops between pieces when it is aborted', async () => {
+  it('all() stops between batches when its signal aborts', async () => {
     await using opened = await openLevel();
     const { db } = opened;
     await putAll(db, 0, 20_000, (i) => `value ${i}`);
@@ -305,7 +305,7 @@ describe('reading', () => {
     await expect(reading).rejects.toMatchObject({ code: 'LEVEL_ABORTED', name: 'AbortError' });
   });
 
-  it('reports damage with its place, and reads on elsewhere', async () => {
+  it('a read of a corrupted block fails and names the file, and other blocks stay readable', async () => {
     await using opened = await openLevel({ compression: 'none', blockBytes: 4096, cacheBytes: 0 });
     const { db, path } = opened;
     await putAll(db, 0, 1000, (i) => `value ${i}`);
@@ -323,7 +323,7 @@ describe('reading', () => {
 });
 
 describe('sizes and compaction of a range', () => {
-  it('estimates what a range takes, and gives back what was deleted in it', async () => {
+  it('approximateSize estimates the bytes of a range, and compactRange frees the space of deleted keys', async () => {
     await using opened = await openLevel();
     const { db } = opened;
     await putAll(db, 0, 1000, (i) => (i % 2 === 0 ? randomBytes(500) : randomBytes(4000)).toString('hex'));
@@ -342,7 +342,7 @@ describe('sizes and compaction of a range', () => {
     expect((await db.keys().all()).length).toBe(100);
   });
 
-  it('wait for the opening, and want both ends', async () => {
+  it('approximateSize and compactRange wait for open(), and need both bounds', async () => {
     await using directory = await memoryDirectory();
     const db = new LsmLevel(directory.path);
     expect(await db.approximateSize('a', 'b')).toBe(0);

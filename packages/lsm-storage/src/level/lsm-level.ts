@@ -85,7 +85,7 @@ const MANIFEST = {
 
 const NO_BYTES: Uint8Array = new Uint8Array(0);
 
-/** Keys that `clear` with a limit or a snapshot deletes in one batch. */
+/** The number of keys per batch when `clear` has a limit or a snapshot. */
 const KEYS_PER_BATCH = 10_000;
 
 export class LsmLevel<KDefault = string, VDefault = string> extends AbstractLevel<Data, KDefault, VDefault> {
@@ -93,7 +93,7 @@ export class LsmLevel<KDefault = string, VDefault = string> extends AbstractLeve
   /** The absolute path at construction. The working directory may change before the database is reopened. */
   readonly #directory: string;
   readonly #pacer = new ReadPacer();
-  /** The calls that the engine would cancel if it were closed under them. */
+  /** Running calls that `close` waits for, because closing the engine would cancel them. */
   readonly #longCalls = new Set<Promise<void>>();
   #engine: StorageEngine | undefined;
 

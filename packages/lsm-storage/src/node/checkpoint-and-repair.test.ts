@@ -51,10 +51,10 @@ async function filesIn(directory: string): Promise<Map<string, Buffer>> {
 }
 
 describe('checkpoint on a disk', () => {
-  it('shares files, opens as a store of its own, and outlives the original', async () => {
+  it('hard-links the data files, opens as a separate store, and keeps its data when the original is emptied', async () => {
     await using directory = await temporaryDirectory();
     const contents = await fill(directory.path);
-    // Without a compaction that would take the files away while they are compared.
+    // The high `scaling` prevents a compaction, which would remove the files while they are compared.
     const engine = await openStorage(directory.path, { ...OPTIONS, scaling: 8 });
     const { path, runs } = await engine.checkpoint('monday');
     const place = join(directory.path, path);
@@ -75,7 +75,7 @@ describe('checkpoint on a disk', () => {
 });
 
 describe('repair on a disk', () => {
-  it('makes a lost or damaged manifest again, and keeps the old one with its log', async () => {
+  it('rebuilds a lost or corrupted manifest, and sets the old one aside with its write-ahead log', async () => {
     await using directory = await temporaryDirectory();
     const contents = await fill(directory.path);
     const manifest = join(directory.path, 'manifest.db');
@@ -96,8 +96,8 @@ describe('repair on a disk', () => {
   });
 });
 
-describe('an opening that begins during a repair', () => {
-  it('has the new manifest', async () => {
+describe('StorageEngine.open after a concurrent repair', () => {
+  it('reads the repaired manifest', async () => {
     await using directory = await temporaryDirectory();
     const contents = await fill(directory.path);
     await writeFile(join(directory.path, 'manifest.db'), 'no database at all');
@@ -112,8 +112,8 @@ describe('an opening that begins during a repair', () => {
   });
 });
 
-describe('reading a store on a disk', () => {
-  it('changes no file, and needs one that is there', async () => {
+describe('openStorage with readOnly', () => {
+  it('changes no file, and fails with NOT_FOUND if there is no store', async () => {
     await using directory = await temporaryDirectory();
     expect(await codeOf(() => openStorage(directory.path, { readOnly: true }))).toBe('NOT_FOUND');
     expect(await codeOf(() => openStorage(join(directory.path, 'a'), { readOnly: true }))).toBe('NOT_FOUND');
@@ -129,13 +129,13 @@ describe('reading a store on a disk', () => {
     expect(await readdir(snapshots.path)).toEqual([]);
   });
 
-  it.each(['no', 'no database at all'])('says so if its manifest is corrupted: %j', async (left) => {
+  it.each(['no', 'no database at all'])('fails with CORRUPTION if the manifest contains %j', async (left) => {
     await using directory = await temporaryDirectory();
     await writeFile(join(directory.path, 'manifest.db'), left);
     expect(await codeOf(() => openStorage(directory.path, { readOnly: true }))).toBe('CORRUPTION');
   });
 
-  it('sees what another engine here has open, with what its manifest has only in its own log', async () => {
+  it('reads a store that this process has open, including commits that are only in the write-ahead log of the manifest', async () => {
     await using directory = await temporaryDirectory();
     const contents = await fill(directory.path);
     const engine = await openStorage(directory.path, OPTIONS);
@@ -153,7 +153,7 @@ describe('reading a store on a disk', () => {
     await engine.close();
   });
 
-  it('sees at each opening all that a writing process had acknowledged by then', async () => {
+  it('sees every write that another process acknowledged before the open', async () => {
     await using directory = await temporaryDirectory();
     const { argv } = await programOf(WRITER);
     const writer = spawn(process.execPath, [...argv, directory.path], {
@@ -176,7 +176,7 @@ describe('reading a store on a disk', () => {
       },
     };
     await Promise.race([begun, ended.then(() => Promise.reject(new Error('the writer ended')))]);
-    // Long enough for flushes and compactions to come between.
+    // Continue until flushes and compactions have run between the opens.
     for (let openings = 0; acknowledged < 300 || openings < 3; ) {
       const known = acknowledged;
       // This writer flushes every few milliseconds. A reader that is slower than that is refused.

@@ -9,7 +9,7 @@ import { bytes, contentsOf } from '../testing/store.ts';
 import { openStorage } from './open-storage.ts';
 import { temporaryDirectory } from './testing/temporary-directory.ts';
 
-/** Changes one bit, seen by those too who have the file open. */
+/** Flips one bit in place, so that readers who have the file open see the change. */
 async function corruptInPlace(path: string, at: number): Promise<void> {
   const [byte = 0] = (await readFile(path)).subarray(at);
   const file = await open(path, 'r+');
@@ -18,7 +18,7 @@ async function corruptInPlace(path: string, at: number): Promise<void> {
   await file.close();
 }
 
-describe('cutting damage out on a disk', () => {
+describe('cutOut on a real disk', () => {
   it('works with worker threads, and reports further corruption that it finds outside the known loss', async () => {
     await using directory = await temporaryDirectory();
     const contents = new Map<string, string>();
@@ -44,7 +44,7 @@ describe('cutting damage out on a disk', () => {
       lost.push(...loss.ranges);
     }
     for (const key of [...contents.keys()]) {
-      // The newest round has its keys from 40 on; what it holds is newer than the damage.
+      // The newest round rewrote the keys from 40 on, so their values are newer than the damage and survive.
       if (key < 'key0040' && lost.some((range) => coversKey([range], bytes(key)))) contents.delete(key);
     }
     expect(contentsOf(engine)).toEqual(contents);

@@ -1,4 +1,4 @@
-/** A disk that is really full: the kernel says ENOSPC, wherever that happens to be. */
+/** Tests on a disk that is really full, so that any call may get ENOSPC from the kernel. */
 // @module-tag thorough
 
 import { mkdir } from 'node:fs/promises';

@@ -18,7 +18,7 @@ describe('erase on a real disk', () => {
   it.each([
     ['on this thread', openManifestFile],
     ['on a worker', openManifestOnWorker],
-  ])('removes deleted keys from the files of SQLite %s', async (_, openManifest) => {
+  ])('removes deleted keys from the files of SQLite, which runs %s', async (_, openManifest) => {
     const directory = mkdtempSync(join(tmpdir(), 'kv-erase-'));
     onTestFinished(() => rmSync(directory, { recursive: true }));
     const open = (): Promise<StorageEngine> => {

@@ -30,12 +30,12 @@ async function expectRecovery(diskBytes: number, memoryBudget: number, valueSize
 const title = `a store that fills its disk and drops a tenth${whyNoSmallDisk ? ` (${whyNoSmallDisk})` : ''}`;
 
 describe.skipIf(whyNoSmallDisk !== undefined)(title, { timeout: soak.timeout }, () => {
-  it('gets the space back and takes writes again, with small and large values', async () => {
+  it('frees the space and accepts writes again, with small and large values', async () => {
     await expectRecovery(150e6, 16 * MIB, [500, 500, 500, 10_000]);
   });
 
   // The disk is a tmpfs.
-  it.skipIf(totalmem() < 15e9)('does so with 20 million keys and 10 GB (needs 16 GB of memory)', async () => {
+  it.skipIf(totalmem() < 15e9)('frees the space with 20 million keys and 10 GB (needs 16 GB of memory)', async () => {
     const { keys, fullBytes } = await expectRecovery(11e9, 1024 * MIB, [490]);
     expect(keys).toBeGreaterThan(20e6);
     expect(fullBytes).toBeGreaterThan(10e9);

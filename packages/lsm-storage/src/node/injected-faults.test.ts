@@ -1,10 +1,10 @@
 /**
- * A real process whose calls to the disk fail: EIO, ENOSPC and short writes at any of them, drawn from a seed. The calls
- * are those of the C library, so that SQLite and the threads of jobs meet the faults too.
+ * Runs a real process whose disk calls fail with EIO, ENOSPC or a short write, at calls that a seed chooses. The faults are
+ * injected into the C library's calls, so they hit SQLite and the job threads too.
  *
- * They are injected by a library of our own (`testdata/faulty-disk.c`), which is compiled here. libfiu would do much of
- * it, but not a write that is cut in half, a kill at the n-th call, a fault for the files of one directory only, or a count
- * of what was struck, without which a fault that never comes is a test that cannot fail.
+ * Our own library (`testdata/faulty-disk.c`) injects them, and the test compiles it. libfiu cannot cut a write in half, kill at the
+ * n-th call, limit faults to one directory, or count the injected faults. Without that count, the test would pass even if no fault
+ * occurred.
  */
 // @module-tag thorough
 
@@ -19,7 +19,7 @@ import { memoryDirectory } from './testing/temporary-directory.ts';
 
 const SCRIPT = join(import.meta.dirname, 'testing/faulty-process.ts');
 const ROUNDS = soak.times(FAULTS.length);
-/** The calls that all depends on; others are struck when they come. */
+/** Each of these calls must get at least one fault. Other calls get one only if they happen to occur. */
 const CERTAIN: readonly DiskCall[] = [
   'open64',
   'pwrite64',
@@ -33,7 +33,7 @@ const CERTAIN: readonly DiskCall[] = [
 const why = whyNoFaultyDisk();
 
 describe.skipIf(why !== undefined)(`a store on a disk that fails${why ? ` (${why})` : ''}`, () => {
-  it('keeps what it acknowledged, says what it could not do, and goes on', { timeout: soak.timeout }, async () => {
+  it('keeps acknowledged writes, reports each failure, and recovers', { timeout: soak.timeout }, async () => {
     const seed = soak.drawn.seed ?? Math.floor(Math.random() * 2 ** 31);
     await using directory = await memoryDirectory();
     const [root, plan] = [join(directory.path, 'root'), join(directory.path, 'plan')];

@@ -25,7 +25,7 @@ function cancelAll(): void {
   for (const flag of flags.splice(0)) Atomics.store(flag, 0, CANCELLED);
 }
 
-/** Which thread has served a store. */
+/** Runs a job with these settings, and returns the id of the thread that ran it. */
 async function threadOf(settings: Partial<JobRequest['settings']>): Promise<string | undefined> {
   const error = await pool.run(request(CONFESS, settings), wanted).catch((cause: unknown) => cause as Error);
   return (error as Error).message.split(' ').at(-1);
@@ -33,15 +33,15 @@ async function threadOf(settings: Partial<JobRequest['settings']>): Promise<stri
 
 afterAll(cancelAll);
 
-describe('the threads that all stores share', () => {
-  it('serve one store after the other, and end when there is nothing to do', async () => {
+describe('JobPool', () => {
+  it('reuses a thread for another store, and ends idle threads', async () => {
     const first = await threadOf({});
     expect(await threadOf({ directory: '.', compression: 'zstd' })).toBe(first);
     await new Promise((resolve) => setTimeout(resolve, 2 * IDLE_MS));
     expect(await threadOf({})).not.toBe(first);
   });
 
-  it('give a job to the thread that did the last one of its kind', async () => {
+  it('gives a job to the thread that ran the last job of the same kind', async () => {
     const patient = new JobPool(entry);
     const confess = async (kind: Job['kind']) => {
       const asked = request(CONFESS);
@@ -55,15 +55,15 @@ describe('the threads that all stores share', () => {
     expect([await confess('flush'), await confess('compaction')]).toEqual(threads);
   });
 
-  it('leave a job to its starter if none can be started', async () => {
-    // With such a URL no thread begins.
+  it('runs a job on the calling thread if no worker can be started', async () => {
+    // No worker can be started from this URL.
     const none = new JobPool(new URL('none:at-all.js'), IDLE_MS);
     const result: JobResult = { added: undefined };
     expect(await none.run(request(SUCCEED), wanted, () => Promise.resolve(result))).toBe(result);
     expect(await codeOf(() => none.run(request(SUCCEED), wanted))).toBe('IO_ERROR');
   });
 
-  it('are bounded: further jobs queue until a thread is free or they are cancelled', async () => {
+  it('limits its threads: further jobs queue until a thread is free or they are cancelled', async () => {
     const lasting: Promise<unknown>[] = [];
     while (lasting.length < MAX_THREADS_PER_KIND) {
       lasting.push(codeOf(() => pool.run(request(LAST_UNTIL_CANCELLED), wanted)));

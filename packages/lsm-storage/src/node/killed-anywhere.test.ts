@@ -1,8 +1,7 @@
 /**
- * Processes that end at a call to the disk, drawn from all that they make: opening, recovery, log, flush, compaction,
- * manifest. Half of what that call was to write is written. The store goes from one process to the next, so that what
- * one leaves is what the next one recovers from, and may die over. After each process the test checks a copy of the store,
- * because opening and closing the store itself would repair it.
+ * Kills processes at a random disk call: during opening, recovery, a log write, a flush, a compaction or a manifest commit. That
+ * call writes only half of its bytes. Each process recovers the store that the previous one left, and may be killed during that
+ * recovery. After each process the test checks a copy of the store, because opening and closing the store itself would repair it.
  */
 // @module-tag thorough
 
@@ -21,7 +20,7 @@ import { memoryDirectory } from './testing/temporary-directory.ts';
 
 const SCRIPT = join(import.meta.dirname, 'testing/mortal-process.ts');
 const KILLS = soak.times(3);
-/** Writes of a process that lives. */
+/** The number of writes of the first process, which is not killed. */
 const WRITES = 60;
 const NO_END = 1_000_000;
 /** Writes that may be under way when a process dies. */
@@ -29,7 +28,7 @@ const IN_FLIGHT = 4;
 const why = whyNoFaultyDisk();
 
 describe.skipIf(why !== undefined)(`a process killed at any call${why ? ` (${why})` : ''}`, () => {
-  it('leaves a prefix of its writes with all that were acknowledged', { timeout: soak.timeout }, async () => {
+  it('leaves a prefix of its writes that includes every acknowledged write', { timeout: soak.timeout }, async () => {
     const seed = soak.drawn.seed ?? Math.floor(Math.random() * 2 ** 31);
     const random = seededRandom(seed);
     await using directory = await memoryDirectory();
@@ -60,7 +59,7 @@ describe.skipIf(why !== undefined)(`a process killed at any call${why ? ` (${why
   });
 });
 
-/** The number of the last write that the store holds, which holds those before it too, and no other. */
+/** Checks that the store holds exactly a prefix of the writes, and returns the number of the last one. */
 async function expectPrefix(store: string, seed: number, least: number, most: number, label = ''): Promise<number> {
   const copy = `${store}.copy`;
   await cp(store, copy, { recursive: true });

@@ -10,7 +10,7 @@ import { acquireLockFile } from './lock-file.ts';
 import { dependencyDirectory, requireOf } from './package-files.ts';
 import type { SystemLock } from './system-lock.ts';
 
-/** Takes the lock whose path is its argument without the package, and says "held"; for processes and for threads. */
+/** A script for a process or thread. It locks the given path without using this package, and prints "held". */
 const HOLDER = `
   const { openSync } = require('node:fs');
   const { workerData } = require('node:worker_threads');
@@ -62,7 +62,7 @@ describe('lock file', () => {
     expect(await readFile(path, 'utf8')).toBe('');
   });
 
-  it('refuses a second holder in the same process, whichever path leads to it and whatever closes the file', async () => {
+  it('refuses a second holder in the same process, also through a symlink and after the file was copied', async () => {
     await using directory = await temporaryDirectory();
     const path = join(directory.path, 'LOCK');
     await symlink(directory.path, join(directory.path, 'other'));
@@ -76,7 +76,7 @@ describe('lock file', () => {
     await (await acquireLockFile(join(directory.path, 'other', 'LOCK'))).release();
   });
 
-  it.skipIf(process.platform === 'darwin')('locks none of its text, so that it can be copied from SMB', async () => {
+  it.skipIf(process.platform === 'darwin')('leaves its text unlocked, so that SMB can copy the file', async () => {
     await using directory = await temporaryDirectory();
     const path = join(directory.path, 'LOCK');
     const lock = await acquireLockFile(path);
@@ -93,7 +93,7 @@ describe('lock file', () => {
   it.each([
     ['process', heldByProcess],
     ['thread of this process', heldByThread],
-  ])('is refused while another %s holds it, left as it is, and free once that is gone', async (_, heldBy) => {
+  ])('is refused and left unchanged while another %s holds it, and is free once the holder ends', async (_, heldBy) => {
     await using directory = await temporaryDirectory();
     const path = join(directory.path, 'LOCK');
     await writeFile(path, '');
@@ -117,18 +117,18 @@ describe('lock file', () => {
     ['a process that runs', `{"pid":${process.ppid}}`],
     ['this process', `{"pid":${process.pid}}`],
     ['nobody', 'nonsense'],
-  ])('is free where only its text says that %s holds it', async (_, text) => {
+  ])('can be acquired if it is unlocked, although its text names %s as the holder', async (_, text) => {
     await using directory = await temporaryDirectory();
     const path = join(directory.path, 'LOCK');
     await writeFile(path, text);
     const lock = await acquireLockFile(path);
     expect(await codeOf(() => acquireLockFile(path))).toBe('LOCKED');
     await lock.release();
-    // An earlier release may have the store open still, and finds its text again.
+    // An earlier release may still have the store open, so its text must be restored.
     expect(await readFile(path, 'utf8')).toBe(text);
   });
 
-  it('fails with an error of its own where no file can be, or none can be locked', async () => {
+  it('fails with NOT_FOUND in a missing directory, and with IO_ERROR on a file system without locks', async () => {
     await using directory = await temporaryDirectory();
     expect(await codeOf(() => acquireLockFile(join(directory.path, 'missing', 'LOCK')))).toBe('NOT_FOUND');
     const path = join(directory.path, 'LOCK');
@@ -138,7 +138,7 @@ describe('lock file', () => {
     });
   });
 
-  it.each(['EAGAIN', 'EBUSY', 'EACCES'])('takes %s for a lock that somebody else holds', async (code) => {
+  it.each(['EAGAIN', 'EBUSY', 'EACCES'])('reports the system error %s as LOCKED', async (code) => {
     await using directory = await temporaryDirectory();
     const path = join(directory.path, 'LOCK');
     expect(await codeOf(() => acquireLockFile(path, refusingWith(code)))).toBe('LOCKED');

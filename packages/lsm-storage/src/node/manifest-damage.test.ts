@@ -1,6 +1,6 @@
 /**
- * Damage to the manifest as SQLite keeps it, its write-ahead log included: without that the manifest is an earlier one,
- * and looks sound. Whichever it is, the store is refused or whole, and no file that the manifest forgot is destroyed.
+ * Damages the manifest's SQLite file and its write-ahead log. Without the log, the manifest is an older one that looks valid. In
+ * every case the store must be refused or complete, and no file that the manifest omits may be destroyed.
  */
 // @module-tag thorough
 
@@ -17,7 +17,7 @@ import { memoryDirectory } from './testing/temporary-directory.ts';
 const OPTIONS = { jobs: inlineJobs, separateBytes: 100 };
 const FLUSHES = 4;
 
-/** A copy of a store as it lies on the disk while it is open, after some flushes and nothing in the log since. */
+/** Copies an open store, as a crash would leave it, right after a flush. Returns the contents of the store. */
 async function makeCrashed(directory: string, into: string): Promise<Map<string, string>> {
   const engine = await openStorage(directory, OPTIONS);
   for (let i = 0; i < 20 * FLUSHES; i++) {
@@ -50,7 +50,7 @@ const flipBit: Harm = async (path, random) => {
   await writeFile(path, contents);
 };
 
-/** Of files, what they hold; of those that were set aside too, under whatever name. */
+/** Returns the contents of all runs and value files, including those that were renamed to `.lost`. */
 async function runsIn(directory: string): Promise<Set<string>> {
   const found = new Set<string>();
   for (const name of await readdir(directory)) {
@@ -65,7 +65,7 @@ describe('damage to the manifest on a disk', () => {
     ['tolerate-tail', 'manifest.db-wal'],
     ['point-in-time', 'manifest.db'],
     ['point-in-time', 'manifest.db-wal'],
-  ])('%s: of %s is refused or does no harm, and loses no run', async (recovery, file) => {
+  ])('with recovery %s, damage to %s is detected or harmless, and destroys no run', async (recovery, file) => {
     await using directory = await memoryDirectory();
     const crashed = join(directory.path, 'crashed');
     const contents = await makeCrashed(join(directory.path, 'store'), crashed);
@@ -92,7 +92,7 @@ describe('damage to the manifest on a disk', () => {
     expect(refused).toBeGreaterThan(0);
   });
 
-  it('in the name of a column is refused or does no harm, whichever it is', async () => {
+  it('renaming any column is detected or harmless', async () => {
     await using directory = await memoryDirectory();
     const store = join(directory.path, 'store');
     const contents = await makeCrashed(store, join(directory.path, 'crashed'));

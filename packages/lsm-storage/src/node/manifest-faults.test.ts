@@ -9,14 +9,14 @@ import { temporaryDirectory } from './testing/temporary-directory.ts';
 
 const SCRIPT = join(import.meta.dirname, 'testing/manifest-faults-process.ts');
 
-describe('what a disk does to a manifest', () => {
-  it('is a full disk when a quota is used up, for which Node has no name', () => {
+describe('disk faults under a manifest', () => {
+  it('fileError reports an exhausted quota as DISK_FULL, although Node has no name for EDQUOT', () => {
     const error = Object.assign(new Error('unknown error'), { code: 'UNKNOWN', errno: -constants.errno.EDQUOT });
     expect(fileError(error, 'writing')).toMatchObject({ code: 'DISK_FULL', message: 'writing failed: EDQUOT' });
   });
 
   it.skipIf(whyNoFaultyDisk() !== undefined)(
-    'is told apart: a shortage passes, a log that is not durable is refused',
+    'the store recovers from a lack of space or descriptors, and does not open if the write-ahead log cannot be synced',
     async () => {
       await using directory = await temporaryDirectory();
       const plan = `${directory.path}.plan`;

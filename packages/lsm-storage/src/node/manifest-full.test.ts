@@ -1,4 +1,4 @@
-/** What SQLite does when a commit finds no space: nothing, so that it can be tried again. */
+/** A commit that finds no space must change nothing, so that it can be retried. */
 // @module-tag thorough
 
 import Database from 'better-sqlite3';
@@ -10,7 +10,7 @@ import { edit } from './testing/manifest-edit.ts';
 import { temporaryDirectory } from './testing/temporary-directory.ts';
 
 describe('a manifest without space', () => {
-  it('fails with DISK_FULL, is as it was, and takes the edit when there is space', async () => {
+  it('commit() fails with DISK_FULL, changes nothing, and succeeds once there is space', async () => {
     await using directory = await temporaryDirectory();
     const database = new Database(join(directory.path, 'manifest.db'));
     const refuse = (): never => {

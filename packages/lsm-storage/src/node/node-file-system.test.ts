@@ -47,7 +47,7 @@ describe('node file system', () => {
     }
   });
 
-  it('gives plain bytes, not Buffers, whose slice does not copy', async () => {
+  it('returns plain Uint8Arrays, because slice() of a Buffer does not copy', async () => {
     await using directory = await temporaryDirectory();
     const file = await new NodeFileSystem(directory.path).open('a', 'create');
     await file.write(0, [Buffer.from([1, 2, 3])]);
@@ -56,7 +56,7 @@ describe('node file system', () => {
     await file.close();
   });
 
-  it('has written little before it returns, and says so only in a later turn', async () => {
+  it('performs a small write synchronously, but resolves only in a later turn of the event loop', async () => {
     await using directory = await temporaryDirectory();
     const file = await new NodeFileSystem(directory.path).open('a', 'create');
     let settled = false;
@@ -79,7 +79,7 @@ describe('node file system', () => {
   });
 
   it.runIf(existsSync('/dev/full')).each([true, false])(
-    'says that the disk is full (blocking: %s)',
+    'reports DISK_FULL for a write to a full disk (blocking: %s)',
     async (blocking) => {
       const file = await new NodeFileSystem('/dev', { blocking }).open('full', 'modify');
       for (const bytes of [1, 1_000_000]) {
@@ -91,14 +91,14 @@ describe('node file system', () => {
   );
 
   it.runIf(process.platform === 'linux').each([true, false])(
-    'is content where directories cannot be synced, as in shared folders (blocking: %s)',
+    'syncDirectory succeeds on a file system that cannot sync directories (blocking: %s)',
     async (blocking) => {
       await expect(new NodeFileSystem('/proc', { blocking }).syncDirectory('')).resolves.toBeUndefined();
       await expect(syncDirectory('/proc')).resolves.toBeUndefined();
     },
   );
 
-  it.each(['ENOSPC', 'EDQUOT', 'SQLITE_FULL'])('takes %s for a full disk, whatever was being done', (code) => {
+  it.each(['ENOSPC', 'EDQUOT', 'SQLITE_FULL'])('fileError reports %s as DISK_FULL, even for a sync', (code) => {
     const cause = Object.assign(new Error('no room'), { code });
     expect(fileError(cause, 'syncing a').code).toBe('DISK_FULL');
   });

@@ -19,7 +19,7 @@ const WRITER = await programOf(join(import.meta.dirname, 'testing/writing-proces
 
 interface Writer {
   readonly process: ChildProcess;
-  /** Resolves with the number of the newest acknowledged key once so many lines were said. */
+  /** Resolves with the number of the newest acknowledged key, once the process has printed `count` lines. */
   lines(count: number): Promise<number>;
   kill(): Promise<void>;
 }
@@ -54,8 +54,8 @@ function startWriter(directory: string): Writer {
   };
 }
 
-describe('open storage', () => {
-  it('makes the directory, and keeps everything over reopenings', async () => {
+describe('openStorage', () => {
+  it('creates the directory, and keeps all data when the store is reopened', async () => {
     await using directory = await temporaryDirectory();
     const path = join(directory.path, 'made', 'for', 'it');
     let engine = await openStorage(path, { memtableBytes: 20_000 });
@@ -76,7 +76,7 @@ describe('open storage', () => {
     await engine.close();
   });
 
-  it('stays where it was opened, whatever its name begins with and wherever the process goes', async () => {
+  it('keeps using a relative path that begins with a space, after the working directory has changed', async () => {
     await using directory = await temporaryDirectory();
     const cwd = vi.spyOn(process, 'cwd').mockReturnValue(directory.path);
     const engine = await openStorage(' its store');
@@ -92,7 +92,7 @@ describe('open storage', () => {
     }
   });
 
-  it('reads with and without compression what was written without, not the reverse', async () => {
+  it('with compression none, reads uncompressed runs and refuses compressed ones', async () => {
     await using directory = await temporaryDirectory();
     const write = async (compression: 'zstd' | 'none', key: string): Promise<void> => {
       const engine = await openStorage(directory.path, { compression });
@@ -122,7 +122,7 @@ describe('open storage', () => {
     expect(await readdir(directory.path)).toEqual([]);
   });
 
-  it('gives values whose memory no reader can take from the others', async () => {
+  it('returns values whose shared buffer a reader cannot detach by transferring it', async () => {
     await using directory = await temporaryDirectory();
     const engine = await openStorage(directory.path);
     await engine.put(bytes('k'), bytes('value'));
@@ -131,14 +131,14 @@ describe('open storage', () => {
     try {
       structuredClone(one, { transfer: [one.buffer as ArrayBuffer] });
     } catch (error) {
-      // Later releases of Node refuse where this one copies.
+      // Later releases of Node throw here; earlier ones copy the buffer.
       expect(error).toMatchObject({ name: 'DataCloneError' });
     }
     expect([text(one), text(other)]).toEqual(['value', 'value']);
     await engine.close();
   });
 
-  it('gives entries of a scan that stay as they are while it goes on, and that a reader may change', async () => {
+  it('scan() returns entries that stay valid while the scan continues, and that the caller may modify', async () => {
     await using directory = await temporaryDirectory();
     const engine = await openStorage(directory.path);
     const expected = Array.from({ length: 300 }, (_, i) => [`key${1000 + i}`, `value ${i}, `.repeat(30)] as const);
@@ -161,7 +161,7 @@ describe('open storage', () => {
     await engine.close();
   });
 
-  it('gives values of a scan that do not keep the memory of what it passed between them', {
+  it('scan() returns values that do not retain the memory of skipped entries', {
     tags: 'thorough',
   }, async () => {
     await using directory = await temporaryDirectory();
@@ -171,12 +171,12 @@ describe('open storage', () => {
     await engine.flush();
     const found = [...engine.scan({ passes: (key) => !text(key).endsWith('000') })];
     expect(found).toHaveLength(10);
-    // One behind the other, perhaps at the end of one piece of memory and at the beginning of the next.
+    // The values are adjacent in memory, so they span at most two slabs.
     expect(new Set(found.map(({ value }) => value!.buffer)).size).toBeLessThan(3);
     await engine.close();
   });
 
-  it('commits to a manifest that survives a power loss, and that no other process can open', async () => {
+  it('keeps the manifest in WAL mode, and locks it against other connections', async () => {
     await using directory = await temporaryDirectory();
     const engine = await openStorage(directory.path);
     await engine.put(bytes('k'), bytes('v'));
@@ -192,12 +192,12 @@ describe('open storage', () => {
     reader.close();
   });
 
-  it('tells how far a compaction on its own thread is while it runs', { tags: 'thorough' }, async () => {
+  it('reports the progress of a compaction that runs on a worker thread', { tags: 'thorough' }, async () => {
     await using directory = await temporaryDirectory();
     const told: CompactionProgress[] = [];
     const engine = await openStorage(directory.path, {
       compression: 'none',
-      // So that it takes longer than it takes to ask for it several times.
+      // The rate limit makes the compaction last for several polls of its progress.
       compactionBytesPerSecond: 8 * 1024 * 1024,
       onCompaction: (progress) => told.push(progress),
     });
@@ -217,7 +217,7 @@ describe('open storage', () => {
     await engine.close();
   });
 
-  it('refuses a second engine in this process, and lets the next in after close', async () => {
+  it('refuses a second engine in this process until the first is closed', async () => {
     await using directory = await temporaryDirectory();
     const engine = await openStorage(directory.path);
     expect(await codeOf(() => openStorage(directory.path))).toBe('LOCKED');
@@ -226,7 +226,7 @@ describe('open storage', () => {
     await (await openStorage(directory.path)).close();
   });
 
-  it('changes nothing in a directory that was removed and is another store now', async () => {
+  it('the engine changes nothing after its directory was replaced by another store', async () => {
     await using directory = await temporaryDirectory();
     const path = join(directory.path, 'store');
     const before = await openStorage(path);
@@ -244,7 +244,7 @@ describe('open storage', () => {
     await found.close();
   });
 
-  it('changes nothing in a backup that took the place of its directory', async () => {
+  it('the engine changes nothing after its directory was replaced by a backup', async () => {
     await using directory = await temporaryDirectory();
     const [path, backup] = [join(directory.path, 'store'), join(directory.path, 'backup')];
     const engine = await openStorage(path);
@@ -259,7 +259,7 @@ describe('open storage', () => {
     expect(await readdir(path)).toEqual(files);
   });
 
-  it('goes on without its lock file, which release 0.1.0 removes if it does not see the holder', async () => {
+  it('the engine keeps working without its lock file, which release 0.1.0 removes if it does not see the holder', async () => {
     await using directory = await temporaryDirectory();
     const engine = await openStorage(directory.path);
     await engine.put(bytes('a'), bytes('1'));
@@ -282,14 +282,14 @@ describe('open storage', () => {
     await (await openStorage(directory.path)).close();
   });
 
-  it('lets a process end that does not close the store, even while a flush waits for disk space', async () => {
+  it('lets a process exit without closing the store, even while a flush waits for disk space', async () => {
     await using directory = await temporaryDirectory();
     const script = join(import.meta.dirname, 'testing/left-open-process.ts');
     const outcome = await runScript(script, [directory.path], { timeout: 30_000 });
     expect(outcome).toEqual({ code: 0, signal: null, lines: ['the disk is full'] });
   });
 
-  it('has everything that a killed process had acknowledged, and nothing else but the write under way', {
+  it('recovers the writes of a killed process without a gap, including every acknowledged one', {
     tags: 'thorough',
   }, async () => {
     await using directory = await temporaryDirectory();

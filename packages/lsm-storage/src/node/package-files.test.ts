@@ -6,7 +6,7 @@ import { expect, it } from 'vitest';
 import { dependencyDirectory, VERSION, workerEntry } from './package-files.ts';
 import { temporaryDirectory } from './testing/temporary-directory.ts';
 
-it('finds what no bundle can hold, or says how to install it', () => {
+it('workerEntry and dependencyDirectory find their files, and the error for a missing package says how to install it', () => {
   const beside = process.env['MODE'] === 'built' ? '../../dist/node/job-worker.js' : 'job-worker.ts';
   expect(workerEntry()).toBe(join(import.meta.dirname, beside));
   expect(existsSync(join(dependencyDirectory('fs-native-extensions'), 'prebuilds'))).toBe(true);
@@ -15,7 +15,7 @@ it('finds what no bundle can hold, or says how to install it', () => {
   );
 });
 
-it('knows the version of the package', () => {
+it('VERSION equals the version in package.json', () => {
   const manifest = readFileSync(join(import.meta.dirname, '../../package.json'), 'utf8');
   expect(JSON.parse(manifest)).toMatchObject({ version: VERSION });
 });
@@ -24,7 +24,7 @@ it.each([
   ['es', 'mjs'],
   ['cjs', 'cjs'],
 ] as const)(
-  'finds what is installed beside a bundle (%s) that another program loads, whatever URL that has of its source',
+  'a bundle (%s) that another program loads finds the packages beside it, even with a wrong import.meta.url',
   async (format, extension) => {
     await using directory = await temporaryDirectory();
     const place = join(directory.path, 'place');
@@ -45,7 +45,7 @@ it.each([
     );
     await build({
       ...{ root: directory.path, configFile: false, logLevel: 'error', ssr: { noExternal: true } },
-      // As webpack has it.
+      // webpack freezes this URL at build time.
       define: { 'import.meta.url': JSON.stringify('file:///where/it/was/made.js') },
       build: {
         ssr: join(import.meta.dirname, 'package-files.ts'),

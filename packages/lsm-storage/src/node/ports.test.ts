@@ -8,11 +8,11 @@ codecContract({ describe, it, expect }, () => ({ subject: noCodec }));
 codecContract({ describe, it, expect }, () => ({ subject: new ZstdCodec() }));
 
 describe('zstd codec', () => {
-  it('compresses what can be compressed', () => {
+  it('compresses repetitive bytes', () => {
     expect(new ZstdCodec().compress(new Uint8Array(100_000).fill(7)).length).toBeLessThan(100);
   });
 
-  it('refuses damaged bytes, and bytes for more room than it was told of', () => {
+  it('decompress() throws for corrupted input, and for an output buffer that is too small', () => {
     const codec = new ZstdCodec();
     const compressed = codec.compress(new Uint8Array(10_000).fill(7));
     const raw = new Uint8Array(10_000);

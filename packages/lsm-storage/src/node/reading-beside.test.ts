@@ -11,7 +11,7 @@ import { temporaryDirectory } from './testing/temporary-directory.ts';
 
 const OPTIONS = { jobs: inlineJobs };
 
-/** Asks in another process for the lock of a store, and for its manifest as earlier releases do, and people with SQLite. */
+/** A script for another process. It tries to take the lock file, and to read the manifest as earlier releases and SQLite tools do. */
 const ASK = `
   const { openSync } = require('node:fs');
   const { tryLock } = require('fs-native-extensions');
@@ -42,7 +42,7 @@ async function openWithThreeKeys(directory: string) {
 }
 
 describe('a store that is open', () => {
-  it('is read in the same process, which opens it to no other writer', async () => {
+  it('can be read in the same process, and stays locked against other writers', async () => {
     await using directory = await temporaryDirectory();
     const store = join(directory.path, 'store');
     const engine = await openStorage(store, OPTIONS);
@@ -66,7 +66,7 @@ describe('a store that is open', () => {
     expect(contentsOf(await openStorage(store, { ...OPTIONS, readOnly: true })).size).toBe(3);
   });
 
-  it('is read where there is no place for temporary files', async () => {
+  it('can be read if the temporary directory is missing', async () => {
     await using directory = await temporaryDirectory();
     const engine = await openWithThreeKeys(directory.path);
     vi.stubEnv('TMPDIR', join(directory.path, 'missing'));
@@ -78,7 +78,7 @@ describe('a store that is open', () => {
     await engine.close();
   });
 
-  it('is read without a trace among the temporary files, also if the reader never closes it', async () => {
+  it('can be read without creating a visible temporary file, even while the reader is open', async () => {
     await using directory = await temporaryDirectory();
     await using temporary = await temporaryDirectory();
     const engine = await openWithThreeKeys(directory.path);
@@ -110,7 +110,7 @@ describe('a store that is open', () => {
     expect(await askElsewhere(directory.path)).toBe('free free');
   });
 
-  it('is read while it is being opened', async () => {
+  it('can be read while a writer is opening it', async () => {
     await using directory = await temporaryDirectory();
     await (await openStorage(directory.path, OPTIONS)).close();
     for (let round = 0; round < 5; round++) {

@@ -1,4 +1,4 @@
-/** Stores written by released versions, as a killed process left them, open whole. `testdata` says how they were made. */
+/** Stores that killed processes of earlier releases left must open without loss. `testdata` says how they were made. */
 
 import { cp, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -9,11 +9,11 @@ import { fromKeyed, raw, type ModelEntry } from '../testing/model-store.ts';
 import { openStorage, type StorageEngine } from './index.ts';
 import { temporaryDirectory } from './testing/temporary-directory.ts';
 
-/** Of each key ever written [value, meta, deadline]; null: nothing is known of it. */
+/** Maps each key that was ever written to [value, meta, deadline], or to null if the store has no entry for it. */
 type Contents = Readonly<Record<string, readonly [string | null, string, number] | null>>;
 
 interface Sample {
-  /** Every deadline lies behind it. */
+  /** A time before all deadlines of the sample. */
   readonly now: number;
   readonly stats: object;
   readonly store: Contents;
@@ -40,7 +40,7 @@ function expectContents(storage: StorageEngine, contents: Contents, now: number)
 }
 
 describe.each(['store-0-1', 'store-0-6'])('%s', (name) => {
-  it('opens whole, and stays so when all of it is rewritten', async () => {
+  it('opens with all its data, and keeps the data through a full compaction', async () => {
     await using directory = await temporaryDirectory();
     const { now, stats, store } = await copiedSample(name, directory.path);
     const clock = new ManualClock(now);
@@ -57,7 +57,7 @@ describe.each(['store-0-1', 'store-0-6'])('%s', (name) => {
     await storage.close();
   });
 
-  it('can be read without being changed', async () => {
+  it('can be opened with readOnly', async () => {
     await using directory = await temporaryDirectory();
     const { now, store } = await copiedSample(name, directory.path);
     const storage = await openStorage(directory.path, { readOnly: true });
@@ -65,7 +65,7 @@ describe.each(['store-0-1', 'store-0-6'])('%s', (name) => {
     await storage.close();
   });
 
-  it('has a checkpoint that opens whole', async () => {
+  it('has a checkpoint that opens with all its data', async () => {
     await using directory = await temporaryDirectory();
     const { now, checkpoint } = await copiedSample(name, directory.path);
     const storage = await openStorage(join(directory.path, 'checkpoints/earlier'), { clock: new ManualClock(now) });

@@ -1,6 +1,6 @@
 /**
- * A backup that is copied over the directory of a newer store leaves the newer files that it does not replace. The store
- * opens as it was in the backup or not at all, and whoever does what the message says has the backup.
+ * Copying a backup over the directory of a newer store leaves some of the newer files. The store must open with the backup's state
+ * or not at all, and following the advice in the error message must restore the backup.
  */
 // @module-tag thorough
 
@@ -25,7 +25,7 @@ const put =
 const flush: Step = (storage) => storage.flush();
 const compact: Step = (storage) => storage.compact();
 
-/** Opens the store, takes the steps, and leaves its directory as a crash or an orderly end does. */
+/** Opens the store, runs the steps, and leaves the directory as after a crash or a clean close. */
 async function live(directory: string, steps: readonly Step[], crashes: boolean): Promise<void> {
   const storage = await openStorage(directory, OPTIONS);
   for (const step of steps) await step(storage);
@@ -37,7 +37,7 @@ async function live(directory: string, steps: readonly Step[], crashes: boolean)
   await rm(`${directory}.crashed`, { recursive: true });
 }
 
-/** The value of the one key in the store; or the error that it is refused with. */
+/** Returns the value of the store's only key, or the error if the store does not open. */
 async function valueIn(directory: string, options: OpenStorageOptions = OPTIONS): Promise<unknown> {
   try {
     const storage = await openStorage(directory, options);
@@ -65,7 +65,7 @@ const cases = BEFORE.flatMap(([before, first]) =>
 );
 
 describe('a backup copied over a newer store', () => {
-  it.each(cases)('with its value $before, over one $after, after $end', async ({ first, then, crashes }) => {
+  it.each(cases)('is refused: value $before, newer $after, after $end', async ({ first, then, crashes }) => {
     await using directory = await memoryDirectory();
     const [store, backup] = [join(directory.path, 'store'), join(directory.path, 'backup')];
     for (const backedUpAfterCrash of [false, true]) {
@@ -89,7 +89,7 @@ describe('a backup copied over a newer store', () => {
     }
   });
 
-  it.each(AFTER)('that is a checkpoint, over one with its value %s', async (_, then) => {
+  it.each(AFTER)('is refused if it is a checkpoint, and the newer value was %s', async (_, then) => {
     await using directory = await memoryDirectory();
     const store = join(directory.path, 'store');
     const storage = await openStorage(store, OPTIONS);
@@ -104,11 +104,11 @@ describe('a backup copied over a newer store', () => {
     expect(await valueIn(store)).toBe('old');
   });
 
-  it('that was copied while the store was open', async () => {
+  it('is refused if it was copied while the store was open', async () => {
     await using directory = await memoryDirectory();
     const [store, backup] = [join(directory.path, 'store'), join(directory.path, 'backup')];
     const storage = await openStorage(store, { ...OPTIONS, memtableBytes: 4096 });
-    // So much that the flush begins another segment, in which there is nothing yet.
+    // This value is so large that the flush starts a new, empty segment.
     await storage.put(bytes('key'), new Uint8Array(2000));
     for (const step of [put('old'), flush]) await step(storage);
     await cp(store, backup, { recursive: true });
@@ -120,7 +120,7 @@ describe('a backup copied over a newer store', () => {
     expect(await valueIn(store)).toBe('old');
   });
 
-  it('of another store, with as many openings and writes', async () => {
+  it('is refused if it comes from another store with equally many openings', async () => {
     await using directory = await memoryDirectory();
     const [store, other] = [join(directory.path, 'store'), join(directory.path, 'other')];
     await live(other, [], false);
@@ -154,7 +154,7 @@ describe('a store that crashed', () => {
 });
 
 describe('a store that was closed', () => {
-  it.each(BEFORE)('with its value %s is refused without its newest segment', async (_, steps) => {
+  it.each(BEFORE)('and has a value %s is refused if its newest segment is missing', async (_, steps) => {
     await using directory = await memoryDirectory();
     const store = join(directory.path, 'store');
     await live(store, [put('older')], false);
@@ -187,7 +187,7 @@ describe('files of an application', () => {
     ['1700000000.values', 'my own\n'],
     ['1700000000.values', ''],
     ['reserve', 'my own\n'],
-  ])('such as %s with %j in it are left alone', async (name, content) => {
+  ])('the store leaves a file %s with the content %j alone', async (name, content) => {
     await using directory = await memoryDirectory();
     const store = join(directory.path, 'store');
     await mkdir(store);
@@ -198,7 +198,7 @@ describe('files of an application', () => {
     expect(await readdir(store)).toContain(name);
   });
 
-  it('are named when they are in the way', async () => {
+  it('the error names a file that has the name of the next segment', async () => {
     await using directory = await memoryDirectory();
     const store = join(directory.path, 'store');
     await live(store, [put('value')], false);

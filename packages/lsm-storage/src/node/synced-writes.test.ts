@@ -10,7 +10,7 @@ import { NodeFile } from './system/node-file.ts';
 import { KeptDescriptor } from './system/open-files.ts';
 import { temporaryDirectory } from './testing/temporary-directory.ts';
 
-/** Opens a new file, and waits until it takes combined calls. */
+/** Opens a new file, and waits until it accepts `tryWriteAndSync`. */
 async function readyFile(path: string, changed: Partial<FileCalls> = {}): Promise<StorageFile> {
   const calls = { ...pooledCalls, ...changed };
   const file = new NodeFile('log', new KeptDescriptor(await calls.open(path, 'wx+'), calls), true, calls, true);
@@ -32,7 +32,7 @@ function descriptorsOf(path: string): string[] {
   });
 }
 
-describe.runIf(process.platform === 'linux')('a call that writes and syncs', () => {
+describe.runIf(process.platform === 'linux')('tryWriteAndSync', () => {
   it('writes with O_DSYNC, and is declined while an earlier change is not durable', async () => {
     await using directory = await temporaryDirectory();
     const path = join(directory.path, 'log');
@@ -57,7 +57,7 @@ describe.runIf(process.platform === 'linux')('a call that writes and syncs', () 
     expect(file.tryWriteAndSync!(0, [bytes('x')])).toBeUndefined();
   });
 
-  it('tells a full disk from a sync that failed for lack of space', async () => {
+  it('distinguishes a full disk from a sync that failed for lack of space', async () => {
     await using directory = await temporaryDirectory();
     const noSpace = () => Promise.reject(Object.assign(new Error('no space'), { code: 'ENOSPC' }));
     let syncFails = false;
@@ -72,7 +72,7 @@ describe.runIf(process.platform === 'linux')('a call that writes and syncs', () 
     await file.close();
   });
 
-  it('takes the groups of a store, which survives a full disk and stops after a failed sync', async () => {
+  it('writes the commit groups of a store, which survives a full disk and is poisoned by a failed sync', async () => {
     await using directory = await temporaryDirectory();
     const disk = new NodeFileSystem(directory.path, { alwaysPooled: true });
     const calls: string[] = [];

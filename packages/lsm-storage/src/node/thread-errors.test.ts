@@ -2,11 +2,11 @@ import { describe, expect, it } from 'vitest';
 import { CorruptionError, StorageError } from '../core/base/errors.ts';
 import { packError, unpackError } from './thread-errors.ts';
 
-/** As a message to another thread arrives there. */
+/** Returns the error as another thread would receive it. */
 const sent = (error: unknown): Error => unpackError(structuredClone(packError(error)));
 
-describe('errors between threads', () => {
-  it('arrive as what they were, with the errors underneath', () => {
+describe('packError and unpackError', () => {
+  it('keep the class, the fields and the causes of an error', () => {
     const system = Object.assign(new TypeError('bad descriptor'), { code: 'EBADF' });
     const storage = new StorageError('IO_ERROR', 'reading failed', { cause: system });
     const damage = new CorruptionError('0000000007.run', 42, 'its footer is gone', { cause: storage });
@@ -23,7 +23,7 @@ describe('errors between threads', () => {
     expect((underneath as Error).cause).toBeUndefined();
   });
 
-  it('are errors there even if they were none here, and end where they go round in circles', () => {
+  it('turn a thrown string into an Error, and cut off a cycle of causes', () => {
     expect(sent('thrown')).toMatchObject({ name: 'Error', message: 'thrown' });
     const circle = new Error('round');
     circle.cause = circle;

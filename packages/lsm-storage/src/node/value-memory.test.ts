@@ -2,7 +2,7 @@
 import { expect, it } from 'vitest';
 import { allocateValue } from './value-memory.ts';
 
-it('values are buffers, each with bytes of its own', () => {
+it('allocateValue returns Buffers that do not overlap', () => {
   const lengths = Array.from({ length: 300 }, (_, i) => (i * 997) % 20_000);
   const values = lengths.map((length, i) => allocateValue(length).fill(i % 256));
   for (const [i, value] of values.entries()) {

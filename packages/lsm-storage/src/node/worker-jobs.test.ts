@@ -25,13 +25,13 @@ import { WorkerJobs } from './worker-jobs.ts';
 const { url: entry } = await programOf(join(import.meta.dirname, 'testing/rehearsing-worker.ts'));
 const wanted: JobControl = { cancelled: () => false };
 
-/** Serves most of these tests, since a thread that begins with TypeScript takes a while to begin. */
+/** Most tests share this runner, because a thread that loads TypeScript starts slowly. */
 const jobs = new WorkerJobs({ directory: '.', compression: 'none', entry });
 
 jobsContract({ describe, it, expect }, () => ({ subject: jobs }));
 
 describe('jobs on worker threads', () => {
-  it('fail with their thread, and the next one gets a new thread', async () => {
+  it('fail if their thread crashes or exits, and the next job gets a new thread', async () => {
     const crashing = jobs.run(rehearsal(CRASH), wanted);
     const exiting = jobs.run(rehearsal(EXIT), wanted);
     const next = jobs.run(rehearsal(SUCCEED), wanted);
@@ -47,7 +47,7 @@ describe('jobs on worker threads', () => {
     expect((await next).added?.run.number).toBe(SUCCEED);
   });
 
-  it('of one kind run one after the other', async () => {
+  it('run one after the other if they are of the same kind', async () => {
     let cancelled = false;
     const order: string[] = [];
     const first = jobs.run(rehearsal(LAST_UNTIL_CANCELLED), { cancelled: () => cancelled });
@@ -58,7 +58,7 @@ describe('jobs on worker threads', () => {
     expect(order).toEqual(['first: CLOSED', 'second']);
   });
 
-  it('wake from the pauses that hold them to their rate when they are cancelled', async () => {
+  it('wake from a rate-limit pause when they are cancelled', async () => {
     let asked = 0;
     const { added } = await jobs.run(rehearsal(PAUSE), { cancelled: () => ++asked > 2 });
     expect(added?.run.number).toBe(SUCCEED);
@@ -84,7 +84,7 @@ describe('jobs on worker threads', () => {
     expect(getPriority()).toBe(usual);
   });
 
-  it('end before their threads are stopped, and are refused afterwards', async () => {
+  it('finish before stop() resolves, and are refused afterwards', async () => {
     let begun = false;
     const control: JobControl = { cancelled: () => (begun = true) };
     const underWay = codeOf(() => jobs.run(rehearsal(PAUSE), control));
@@ -102,8 +102,8 @@ describe('jobs on worker threads', () => {
   });
 });
 
-describe('a result that changes threads', () => {
-  it("owns its memory, and takes none along that is others'", () => {
+describe('transferable', () => {
+  it('transfers the buffers that a result owns, and copies views of shared buffers', () => {
     const shared = Uint8Array.from({ length: 100 }, (_, i) => i);
     const own = Uint8Array.of(7, 8);
     const { added } = {

@@ -34,7 +34,7 @@ describe('a manifest on a worker thread', () => {
     expect(await codeOf(() => manifest.load())).toBe('CLOSED');
   });
 
-  it('reports damage with its place', async () => {
+  it('load() rejects with a CorruptionError if the file is corrupted', async () => {
     await using directory = await temporaryDirectory();
     await writeFile(join(directory.path, 'manifest.db'), 'no database'.repeat(100));
     const manifest = openManifestOnWorker(directory.path);

@@ -48,7 +48,7 @@ class WorkerManifest implements Manifest {
   /** The calls that wait for their reply, by id. The port keeps the process alive while there are any. */
   readonly #calls: Map<number, { resolve(result: unknown): void; reject(error: Error): void }> = new Map();
   #nextId = 0;
-  /** Set once no more calls can be made, to the reason. */
+  /** The reason why no more calls can be made, once the manifest is closed or its thread has failed. */
   #ended: StorageError | undefined;
   readonly #crashed = (cause: unknown): void =>
     void this.#end(new StorageError('IO_ERROR', 'the thread of the manifest crashed', { cause }));

@@ -1,4 +1,4 @@
-/** What writes do, to a map of strings. */
+/** Applies writes to a map of strings, as a model of a store. */
 
 import type { BatchOperation } from '../core/index.ts';
 

@@ -1,4 +1,4 @@
-/** A store as compaction sees it, for tests: keys, sizes and references without a byte of data, in virtual time. */
+/** A model of a store for compaction tests. It has keys, sizes and references but no data, and runs in virtual time. */
 
 import type { CompactionPlan } from '../core/compaction/compaction-plan.ts';
 import { isMostlyTombstones } from '../core/compaction/plan-tombstones.ts';
@@ -12,7 +12,7 @@ const NO_KEY: Uint8Array = new Uint8Array(0);
 export interface ModelEntry {
   readonly valueBytes: number;
   readonly deadline: number;
-  /** As a tombstone it stays until the rules release it. */
+  /** True if the entry's tombstone must survive compaction, because no purge rule has released it. */
   readonly held: boolean;
 }
 
@@ -53,7 +53,7 @@ export class CompactedStore {
     return this.#present(this.#runs.toReversed().flatMap((run) => [...run.entries]));
   }
 
-  /** What `contents` should be. */
+  /** The expected value of `contents`. */
   get expected(): Map<number, number> {
     return this.#present([...this.#latest]);
   }
@@ -91,7 +91,7 @@ export class CompactedStore {
     this.#removeDeadFiles();
   }
 
-  /** Puts a run in the place of `removed` others; values in file 0 go to a file of its own. */
+  /** Replaces `removed` runs at index `at` with a new run. Values with file number 0 go to a new value file. */
   #add(at: number, removed: number, entries: ReadonlyMap<number, Stored>): number {
     const number = this.#nextFile++;
     const file = this.#nextFile++;
@@ -152,7 +152,7 @@ function describe(number: number, entries: ReadonlyMap<number, Stored>): RunDesc
   ]);
 }
 
-/** A description with what compaction looks at; the rest is nothing. */
+/** Returns a run description with the given fields, and placeholders for the others. */
 export function runOf(given: Partial<RunDescription>, references: readonly ValueReference[] = []): RunDescription {
   return {
     number: 1,

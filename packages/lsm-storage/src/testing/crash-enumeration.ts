@@ -1,13 +1,12 @@
 /**
- * Runs a script on a simulated disk, and at every call to the disk asks: if the power failed now, what would be found?
- * Of what is unsynced at that moment there survives: everything, nothing, each part alone, all but each, and a number of
- * seeded subsets, of which each file's last page is cut at a seeded byte. Every such disk is opened. What is found must
- * be the outcome of whole groups of writes in their order, without a gap, and must include every group that had to be
- * durable by then; no file may be left that nothing names; and the store must be as good as any other.
+ * Runs a script of writes on a simulated disk, and simulates power losses at its disk calls. Of the unsynced parts, these survive
+ * in turn: all, none, each part alone, all but each part, and some seeded subsets, in which the last page of each file is torn at a
+ * seeded byte. Every resulting disk is opened. It must hold a prefix of the commit groups that includes every group that had to be
+ * durable. It must have no orphaned files, and must accept new writes.
  *
- * What had to be durable: with `group` whatever was acknowledged; with `periodic` and `none` what was acknowledged before
- * a sync of the log began that has ended, and what is in runs. Syncs may fail, too, so that what they did not write passes
- * for clean: then the store is opened again on the same disk, and what it shows from there on had to be durable.
+ * With durability `group`, every acknowledged write had to be durable. With `periodic` and `none`, this holds for flushed writes,
+ * and for writes acknowledged before a completed sync of the log began. A sync may also fail and mark unwritten pages clean. Then
+ * the store is reopened on the same disk, and the contents that it shows must be durable.
  */
 
 import { CrashableFileSystem, Survival, seededRandom } from '../contract/index.ts';
@@ -20,20 +19,20 @@ import { bytes, contentsOf, openOn, sameContents, turns } from './store.ts';
 
 export interface CrashPlan {
   readonly seed: number;
-  /** Writes in the script, those of batches counted one by one. */
+  /** The number of writes in the script. Each write of a batch counts. */
   readonly operations: number;
-  /** The power is cut at one call of so many. */
+  /** A power loss is simulated at every n-th disk call. */
   readonly every: number;
-  /** Seeded subsets of the unsynced parts, for each call. */
+  /** The number of random subsets of the unsynced parts to try at each call. */
   readonly subsets: number;
-  /** Of what is written; default: 500. */
+  /** The maximum length of a value. Default 500. */
   readonly longestValue?: number;
-  /** The write-back of one sync of so many fails; default: of none. */
+  /** Every n-th sync fails its write-back. By default no sync fails. */
   readonly failedSyncs?: number;
-  /** Whether the log is kept from the first write on: then it must have all that the store has. */
+  /** If true, the log is kept from the first write on, and must contain all data of the store. */
   readonly keepsLog?: boolean;
   readonly options?: StorageOptions;
-  /** What stands between the engine and the disk; the disk sees only what it lets through. */
+  /** Wraps the file system between the engine and the disk. The disk sees only the calls that the wrapper passes on. */
   readonly wrap?: (fileSystem: FileSystem) => FileSystem;
 }
 
@@ -44,7 +43,7 @@ export interface Violation {
 }
 
 export interface Enumeration {
-  /** Calls at which power could be cut, and disks that were opened. */
+  /** The number of calls at which power could be cut. `disks` is the number of crash images that were opened. */
   readonly calls: number;
   readonly disks: number;
   /** How often the store was opened again after a sync that failed. */
@@ -55,10 +54,10 @@ export interface Enumeration {
 
 type Contents = ReadonlyMap<string, string>;
 
-/** What there was after a group. */
+/** The state of the store after a commit group. */
 interface Moment {
   readonly contents: Contents;
-  /** Of its last write. */
+  /** The sequence of the group's last write. */
   readonly sequence: number;
 }
 
@@ -66,19 +65,19 @@ interface Draft {
   readonly disk: CrashableFileSystem;
   readonly call: string;
   readonly survived: string;
-  /** What may be found: moments that follow each other, the last of them with the group under way. */
+  /** The consecutive states that recovery may find. The last one includes the group in progress. */
   readonly allowed: readonly Moment[];
   /** Whether the log had to be kept by then. */
   readonly keepsLog: boolean;
 }
 
-/** Calls that change nothing are no further places to lose power at. */
+/** These calls change nothing, so a power loss at them would add no new case. */
 const PASSIVE: readonly string[] = ['read', 'open', 'close', 'list', 'lock'];
 
-/** For whom the log is kept. */
+/** The name of the kept log. */
 const KEPT = 'backup';
 
-/** Of so many disks one is written to and opened again. */
+/** Every n-th recovered disk also gets a write, and is opened a second time. */
 const GOES_ON = 3;
 
 export const CRASH_OPTIONS: StorageOptions = {
@@ -98,10 +97,10 @@ export class CrashEnumeration {
   readonly #script: Random;
   readonly #chance: Random;
   readonly #violations: Violation[] = [];
-  /** After each group from the last one on that had to be durable; the last may be of a group under way. */
+  /** The state after each group, from the last one that had to be durable. The last group may still be in progress. */
   #moments: Moment[] = [{ contents: new Map(), sequence: 0 }];
   #acknowledged = 0;
-  /** What a sync of the log that was begun makes durable. */
+  /** The sequence up to which the latest sync of the log makes writes durable. */
   #syncing = 0;
   #engine: StorageEngine | undefined;
   #drafts: Draft[] = [];
@@ -155,7 +154,7 @@ export class CrashEnumeration {
     return (this.#engine = await openOn(this.#disk, this.#options, overrides));
   }
 
-  /** What can be read now must be there from now on. */
+  /** Reopens a poisoned store. The contents that it then shows must survive every later power loss. */
   async #openAgain(poisoned: StorageEngine): Promise<StorageEngine> {
     this.#openings++;
     await poisoned.close().catch(() => undefined);
@@ -172,7 +171,7 @@ export class CrashEnumeration {
     return engine;
   }
 
-  /** Writes a group, and looks at all disks that power losses meanwhile would have left. Returns its writes. */
+  /** Writes a group, and checks every disk that a power loss meanwhile could have left. Returns the number of writes. */
   async #group(engine: StorageEngine): Promise<number> {
     const before = this.#moments.at(-1) as Moment;
     const writes = this.#drawWrites();
@@ -187,14 +186,14 @@ export class CrashEnumeration {
     return writes.length;
   }
 
-  /** So much that the log is synced if it waits for that. */
+  /** Advances the clock far enough to trigger a periodic sync of the log. */
   async #passTime(): Promise<void> {
     this.#clock.advance(1000);
     await turns();
     await this.#check();
   }
 
-  /** Something that changes no contents. */
+  /** Awaits work that changes no contents, such as a flush, and checks the power losses during it. */
   async #quietly(work: Promise<unknown>): Promise<void> {
     await this.#clock.until(this.#orPoisoned(work));
     await this.#check();
@@ -258,7 +257,7 @@ export class CrashEnumeration {
     this.#drafts.push({ disk, call, survived, allowed: [...this.#moments], keepsLog: this.#keepsLog });
   }
 
-  /** The sequence up to which nothing may be lost any more. A sync is over when another call comes. */
+  /** Returns the sequence up to which no write may be lost. A sync counts as complete when the next disk call arrives. */
   #mustBeDurable(): number {
     const { durability = 'group' } = this.#options;
     if (durability === 'group') return this.#acknowledged;

@@ -1,7 +1,7 @@
 const BYTES_PER_LINE = 16;
 const BYTES_PER_WORD = 4;
 
-/** Bytes as text, sixteen a line, for tests that freeze a format. */
+/** Formats bytes as hex, sixteen per line, for tests that freeze a format. */
 export function dump(contents: Uint8Array): string[] {
   const lines: string[] = [];
   for (let start = 0; start < contents.length; start += BYTES_PER_LINE) {

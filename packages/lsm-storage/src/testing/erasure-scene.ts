@@ -5,7 +5,7 @@ import type { EraseOptions, ErasureReport, StorageEngine, StorageOptions } from 
 import { ManualClock } from './manual-clock.ts';
 import { bytes, openOn, type StoreOverrides } from './store.ts';
 
-/** A store of a few hundred keys has many fragments and value files. */
+/** With these options, a store of a few hundred keys has many fragments and value files. */
 export const SMALL_FILES: StorageOptions = {
   memtableBytes: 8192,
   blockBytes: 256,

@@ -1,4 +1,4 @@
-/** A disk on which calls fail: full for a while, or failing at one call. What is written is cut short, as it may be. */
+/** Makes file system calls fail, once or for a while. A failing write still writes a part of its bytes, as on a real disk. */
 
 import { StorageError, type FileSystem, type StorageErrorCode, type StorageFile } from '../core/index.ts';
 import { wrapFileSystem } from './wrapped-file-system.ts';
@@ -9,9 +9,9 @@ export interface FaultPlan {
   readonly code: Extract<StorageErrorCode, 'DISK_FULL' | 'IO_ERROR'>;
   /** Which calls are counted and may fail. */
   readonly picks: (call: FaultyCall, path: string) => boolean;
-  /** The first of them that fails, counted from 1. */
+  /** The first picked call that fails, counted from 1. */
   readonly from: number;
-  /** How many fail; `Infinity`: until it is lifted. */
+  /** The number of calls that fail. With `Infinity` they fail until `lift`. */
   readonly count: number;
 }
 
@@ -25,7 +25,7 @@ export class Fault {
     this.#plan = plan;
   }
 
-  /** Calls that failed. */
+  /** The number of calls that have failed. */
   get failed(): number {
     return this.#failed;
   }
@@ -35,7 +35,7 @@ export class Fault {
     this.#lifted = true;
   }
 
-  /** After it was lifted: it holds again. */
+  /** Activates the fault again after `lift`. */
   begin(): void {
     this.#lifted = false;
   }

@@ -1,4 +1,4 @@
-/** Files of another format version than this engine writes, as that version would have written them. */
+/** Simulates files that were written in another format version. */
 
 import type { CrashableFileSystem } from '../contract/index.ts';
 import { crc32 } from '../core/base/checksum.ts';

@@ -1,4 +1,4 @@
-/** Stores with something of everything in them, for tests of verification, checkpoints and repair. */
+/** Stores with runs, value files, deletions and unflushed writes, for tests of verification, checkpoints and repair. */
 
 import { CrashableFileSystem } from '../contract/index.ts';
 import { BlockFile } from '../core/block-file/block-file.ts';
@@ -9,7 +9,7 @@ import { valueFile } from '../core/value-file/value-file.ts';
 import { openManifestImage } from '../node/index.ts';
 import { bytes, openOn } from './store.ts';
 
-/** Nothing is flushed or merged by itself; values of 200 bytes or more are kept apart. */
+/** These options prevent automatic flushes and compactions. Values of 200 bytes or more go to value files. */
 export const FILLED_OPTIONS: StorageOptions = {
   memtableBytes: 1 << 20,
   blockBytes: 768,
@@ -18,12 +18,12 @@ export const FILLED_OPTIONS: StorageOptions = {
   garbageRatio: 0.95,
 };
 
-/** Of keys that end with 0 the value is kept apart. */
+/** Keys that end in 0 get a value that is large enough for a value file. */
 export function valueOfKey(key: string, round: number): string {
   return `${key} in round ${round} `.repeat(key.endsWith('0') ? 20 : 1);
 }
 
-/** Writes 40 keys of which each round has its own 20, and the 20 of the round before. */
+/** Writes 40 keys, of which the first 20 overlap the previous round, and deletes one of them. */
 export async function writeRound(engine: StorageEngine, round: number, contents: Map<string, string>): Promise<void> {
   const writes: Promise<void>[] = [];
   for (let i = 20 * round; i < 20 * round + 40; i++) {
@@ -44,7 +44,7 @@ export interface FilledStore {
   readonly contents: Map<string, string>;
 }
 
-/** Three runs with a value file each, and a round in the log alone. */
+/** Creates a store with three runs, each with a value file, and a fourth round of writes that is only in the log. */
 export async function filledStore(options: StorageOptions = FILLED_OPTIONS): Promise<FilledStore> {
   const disk = new CrashableFileSystem();
   const engine = await openOn(disk, options);
@@ -77,7 +77,7 @@ export function damage(disk: CrashableFileSystem, path: string, at?: number): vo
   disk.place(path, contents);
 }
 
-/** As `damage`, seen by those too who have the file open. */
+/** Like `damage`, but changes the file in place, so that readers who have it open see the change. */
 export async function corruptInPlace(disk: CrashableFileSystem, path: string, at: number): Promise<void> {
   const file = await disk.open(path, 'modify');
   await file.write(at, [Uint8Array.of((disk.contents(path)[at] as number) ^ 1)]);
@@ -85,7 +85,7 @@ export async function corruptInPlace(disk: CrashableFileSystem, path: string, at
   await file.close();
 }
 
-/** Where the blocks of a run or a value file lie; the length is with their headers. */
+/** Returns the position and length of each block of a run or value file. The length includes the block's header. */
 export async function blocksOf(disk: CrashableFileSystem, path: string): Promise<{ at: number; bytes: number }[]> {
   const number = Number.parseInt(path, 10);
   const file = await BlockFile.open(disk.clone(), path.endsWith('.run') ? runFile(number) : valueFile(number));

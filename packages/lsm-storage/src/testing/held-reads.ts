@@ -1,4 +1,4 @@
-/** A file system whose asynchronous reads wait until the test lets them go, and which notes reads of closed files. */
+/** Wraps a file system so that asynchronous reads wait until the test releases them. Also records reads of closed files. */
 
 import { StorageError, type FileSystem } from '../core/index.ts';
 import { wrapFileSystem } from './wrapped-file-system.ts';
@@ -9,7 +9,7 @@ interface HeldRead {
 }
 
 export class HeldReads {
-  /** Files that were closed while a read of them was under way, and files that were read when they were closed. */
+  /** The files that were closed during a read. `readsOfClosed` lists the files that were read after their close. */
   readonly closedUnderRead: string[] = [];
   readonly readsOfClosed: string[] = [];
   #holding = false;
@@ -20,23 +20,23 @@ export class HeldReads {
     this.#holding = true;
   }
 
-  /** Later reads do not wait; those that wait go on waiting. */
+  /** Stops holding new reads. Reads that are already held keep waiting. */
   pass(): void {
     this.#holding = false;
   }
 
-  /** Lets go those that wait; later ones wait again. */
+  /** Releases the held reads, and keeps holding new ones. */
   releaseHeld(): void {
     for (const { resume } of this.#waiting.splice(0)) resume();
   }
 
-  /** Lets go those that wait, and all later ones. */
+  /** Releases the held reads, and stops holding new ones. */
   release(): void {
     this.#holding = false;
     this.releaseHeld();
   }
 
-  /** Those that wait fail. */
+  /** Fails the held reads with `IO_ERROR`. */
   failHeld(): void {
     for (const { fail } of this.#waiting.splice(0)) fail(new StorageError('IO_ERROR', 'reading: EIO'));
   }

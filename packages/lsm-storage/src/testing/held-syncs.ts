@@ -1,4 +1,4 @@
-/** A file system whose syncs of one kind of file wait until the test lets them go. */
+/** Wraps a file system so that syncs of files with one extension wait until the test releases them. */
 
 import type { FileSystem } from '../core/index.ts';
 import { wrapFileSystem } from './wrapped-file-system.ts';
@@ -17,13 +17,13 @@ export class HeldSyncs {
     this.#holding = true;
   }
 
-  /** Lets go those that wait, and all later ones. */
+  /** Releases the held syncs, and stops holding new ones. */
   release(): void {
     this.#holding = false;
     for (const resume of this.#waiting.splice(0)) resume();
   }
 
-  /** Lets the one go that came last; later ones wait on. */
+  /** Releases only the newest held sync. */
   releaseNewest(): void {
     this.#waiting.pop()?.();
   }

@@ -1,4 +1,4 @@
-/** What a store has by its log alone, as it is kept for somebody from the first write on. */
+/** Rebuilds the contents of a store from a kept log alone. The log must have been kept from the first write on. */
 
 import { subdirectory } from '../core/checkpoint/subdirectory.ts';
 import { type FileSystem, noCodec, readLogFiles, type StorageEngine } from '../core/index.ts';

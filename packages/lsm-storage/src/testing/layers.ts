@@ -1,6 +1,6 @@
 /**
- * A store of layers, for tests of cutting damage out: what lies over the layer that is damaged must stay, what lies under
- * it must not come forth, whether it was replaced, deleted, or deleted by a range.
+ * A store with three layers of data, for tests of `cutOut`. The middle layer gets the damage. Newer data must survive. Older data
+ * must not reappear, whether the middle layer replaced it, deleted it, or deleted its range.
  */
 
 import { expect } from 'vitest';
@@ -12,12 +12,12 @@ import { bytes, openOn, type StoreOverrides, text } from './store.ts';
 
 type Layer = ReadonlyMap<string, string | undefined>;
 
-/** Keys of the lower layers; those from 60 on the middle one knows by a range alone. */
+/** The keys of the lower layer. From key 60 on, the middle layer has only a range tombstone. */
 const KEYS: readonly string[] = Array.from({ length: 70 }, (_, i) => `key${i}`).map((key) =>
   key.replace(/y(.)$/, 'y0$1'),
 );
 
-/** Where the middle layer, in which the damage is to be, has `undefined`, it deletes. */
+/** The tests damage the middle layer. In a layer, the value `undefined` is a deletion. */
 export interface Layers {
   readonly disk: CrashableFileSystem;
   /** The files of the middle layer. */
@@ -25,7 +25,7 @@ export interface Layers {
   readonly values: string;
   readonly middle: Layer;
   readonly upper: Layer;
-  /** What can be read of the whole. */
+  /** The readable contents of the undamaged store. */
   readonly contents: ReadonlyMap<string, string>;
 }
 
@@ -37,7 +37,7 @@ function lowerLayer(): Layer {
   return new Map(KEYS.map((key) => [key, valueOf(key, 'lower')]));
 }
 
-/** Of five keys it replaces three, deletes one and does not know the last. */
+/** Of every five keys, the middle layer replaces three, deletes one and leaves one alone. */
 function middleLayer(): Layer {
   const middle = new Map<string, string | undefined>();
   for (const [i, key] of KEYS.slice(0, 60).entries()) {
@@ -46,7 +46,7 @@ function middleLayer(): Layer {
   return middle;
 }
 
-/** What is written last stays in the memtable. */
+/** The last two entries stay in the memtable. */
 const UPPER: Layer = new Map([
   ['key03', 'upper 03'],
   ['key04', 'upper 04'],
@@ -67,7 +67,7 @@ async function write(engine: StorageEngine, layer: Iterable<readonly [string, st
   );
 }
 
-/** `oldest`: nothing lies under the middle layer. */
+/** If `oldest` is true, there is no layer under the middle one. */
 export async function layeredStore(oldest = false): Promise<Layers> {
   const disk = new CrashableFileSystem();
   const engine = await openOn(disk, FILLED_OPTIONS);
@@ -99,7 +99,7 @@ export async function layeredStore(oldest = false): Promise<Layers> {
   return { disk, run, values, middle, upper: UPPER, contents };
 }
 
-/** On a disk of its own, with the same files. */
+/** Opens the store on a clone of its disk. */
 export async function openLayers(
   { disk }: Layers,
   overrides: StoreOverrides = {},
@@ -109,12 +109,12 @@ export async function openLayers(
   return { disk: clone, engine: await openOn(clone, { ...FILLED_OPTIONS, ...options }, overrides) };
 }
 
-/** What must be read once these ranges were lost of the middle layer: of their keys, what the upper layer has. */
+/** Returns the expected contents after the middle layer lost these ranges. In them, only values of the upper layer remain. */
 export function contentsWithout({ contents, upper }: Layers, lost: readonly KeyRange[]): Map<string, string> {
   return new Map([...contents].filter(([key]) => !coversKey(lost, bytes(key)) || upper.get(key) !== undefined));
 }
 
-/** By each way of reading. */
+/** Checks the contents through lookups, and through scans and iterators in both directions. */
 export async function expectContents(engine: StorageEngine, contents: ReadonlyMap<string, string>): Promise<void> {
   for (const key of KEYS) {
     const entry = engine.getEntrySync(bytes(key));

@@ -11,13 +11,13 @@ import { bytes } from './store.ts';
 
 const NO_BYTES = new Uint8Array(0);
 
-/** Adds a value of so many bytes, or a tombstone. */
+/** Adds a value, or a tombstone if `value` is undefined. */
 export function addTo(memtable: Memtable, key: string, value: Uint8Array | undefined, meta: string = ''): void {
   const kind = value === undefined ? KIND_TOMBSTONE : KIND_PUT;
   memtable.add(kind, bytes(key), hashKey(bytes(key)), meta === '' ? NO_BYTES : bytes(meta), 0, value);
 }
 
-/** A segment without the room behind its last frame, which must not end in a zero. */
+/** Strips the preallocated zeros from the end of a segment. The last frame must not end in a zero. */
 export function withoutRoom(segment: Uint8Array): Uint8Array {
   return segment.subarray(0, segment.findLastIndex((byte) => byte !== 0) + 1);
 }

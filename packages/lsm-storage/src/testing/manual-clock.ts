@@ -1,4 +1,4 @@
-/** Time that passes when the test says so. */
+/** A clock that advances only when the test tells it to. */
 
 import type { StorageClock } from '../core/index.ts';
 import { isSettled } from './turns.ts';
@@ -9,7 +9,7 @@ interface Sleeper {
   readonly idle: boolean;
 }
 
-/** Longer than any pause of the engine that a test waits for; shorter than deadlines that it draws would notice. */
+/** The step of `until`: long enough to end the engine's pauses quickly, and short compared with the deadlines in tests. */
 const STEP_MS = 500;
 
 export class ManualClock implements StorageClock {
@@ -28,7 +28,7 @@ export class ManualClock implements StorageClock {
     return new Promise((wake) => this.#sleepers.push({ until: this.#now + milliseconds, wake, idle }));
   }
 
-  /** Pauses that have not ended and for which somebody may be waiting. */
+  /** The number of pending pauses, without the idle ones. */
   get sleeping(): number {
     return this.#sleepers.filter(({ idle }) => !idle).length;
   }
@@ -40,7 +40,7 @@ export class ManualClock implements StorageClock {
     for (const { wake } of awake) wake();
   }
 
-  /** Lets time pass for as long as work waits for nothing else. Settles as the work does. */
+  /** Advances the clock while `work` is unsettled and a pause is pending. Settles as `work` does. */
   async until<T>(work: Promise<T>): Promise<T> {
     while (!(await isSettled(work)) && this.#sleepers.length > 0) this.advance(STEP_MS);
     return work;

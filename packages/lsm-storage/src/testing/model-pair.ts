@@ -1,9 +1,9 @@
 /**
- * A store and its model, taken through the same steps; after each step that reads, both must say the same. Iterators
- * and snapshots live on over later steps, and must go on telling of their moment.
+ * Runs the same steps on a store and its model, and compares them at every read. Iterators and snapshots stay open across later
+ * steps, and must keep showing the state at their creation.
  *
- * Tombstones whose version is released may go at any time; the model follows. All others must stay, and what is gone must
- * not come back, nor anything that it hid.
+ * The store may purge a released tombstone at any time, and the model follows. All other tombstones must stay. Neither a purged
+ * tombstone nor the data that it hid may reappear.
  */
 
 import { expect } from 'vitest';
@@ -17,7 +17,7 @@ import type { ModelEntry, ModelState, ModelWrite } from './model-store.ts';
 import { ReleasedVersions } from './released-versions.ts';
 import { openOn, type StoreOverrides } from './store.ts';
 
-/** An iterator, and what it should give. */
+/** An open iterator, and the entries that it must return. */
 interface OpenIterator {
   readonly subject: StorageIterator;
   readonly of: StoreReads;
@@ -54,7 +54,7 @@ export class ModelPair {
   #disk: CrashableFileSystem = new CrashableFileSystem();
   #engine: StorageEngine | undefined;
   #state: ModelState = new Map();
-  /** States that a power loss may bring back: those since the last one that is surely durable, which is the first. */
+  /** The states that a power loss may restore. The first is the last state that is known to be durable. */
   #since: ModelState[] = [this.#state];
   #iterators: OpenIterator[] = [];
   #snapshots: OpenSnapshot[] = [];
@@ -151,17 +151,17 @@ export class ModelPair {
     expect({ outcome, meta: unraw(meta) }).toEqual(expected);
   }
 
-  /** The state, after the tombstones that the engine let go are gone from it. */
+  /** Removes the tombstones that the engine has purged from the model, and returns the model's state. */
   #followed(engine: StorageEngine): ModelState {
     const followed = this.#without(this.#state, (key) => engine.getMeta(raw(key)) === undefined);
     if (followed.size === this.#state.size) return this.#state;
-    // They went for good: no power loss may bring them back.
+    // A purge is permanent: no power loss may bring these tombstones back.
     this.#since[this.#since.length - 1] = followed;
     this.#state = followed;
     return followed;
   }
 
-  /** Leaves out what may be gone and is. */
+  /** Returns the state without the released tombstones for which `isGone` is true. */
   #without(state: ModelState, isGone: (key: string) => boolean): ModelState {
     const now = this.#clock.now();
     const left = [...state].filter(([key]) => {
@@ -171,7 +171,7 @@ export class ModelPair {
     return new Map(left);
   }
 
-  /** Of what nobody needs to find any more, a full compaction leaves nothing. */
+  /** Releases all versions, and checks that a full compaction leaves no tombstones. */
   async #expectPurged(engine: StorageEngine): Promise<void> {
     const now = this.#clock.now();
     const left = [...this.#state].filter(([key]) => entryAt(this.#state, key, now)?.value !== undefined);
@@ -239,7 +239,7 @@ export class ModelPair {
     iterator.at = reached < 0 ? iterator.entries.length : reached;
   }
 
-  /** `apart`: what is not in memory off the calling thread. */
+  /** Takes `count` entries and compares them with the model. If `apart` is true, it reads asynchronously. */
   async #take(iterator: OpenIterator, count: number, apart: boolean): Promise<void> {
     const { subject, entries, at, left } = iterator;
     const wanted = Math.min(count, left);
@@ -251,7 +251,7 @@ export class ModelPair {
     iterator.ended ||= taken.length < count;
   }
 
-  /** Of a snapshot; its iterators end with it. */
+  /** Releases a snapshot, and checks that its iterators then throw. */
   #release(which: number): void {
     const [released] = this.#snapshots.splice(which % Math.max(1, this.#snapshots.length), 1);
     if (released === undefined) return;
@@ -287,7 +287,7 @@ export class ModelPair {
     this.#expectAll(again, this.#followed(again));
   }
 
-  /** Afterwards one of the states is there that may be, and all goes on from that. */
+  /** Simulates a power loss, checks that the store recovers an allowed state, and continues from that state. */
   async #crash(engine: StorageEngine, seed: number): Promise<void> {
     this.#disk = this.#disk.afterPowerLoss(seededRandom(seed));
     await engine.close();

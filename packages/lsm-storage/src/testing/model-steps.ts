@@ -1,4 +1,4 @@
-/** The steps that a store and its model are taken through, drawn so that everything happens often and in any mix. */
+/** Generates random steps for a store and its model. The weights make every kind of step frequent, in any order. */
 
 import fc from 'fast-check';
 import type { StorageOptions } from '../core/index.ts';
@@ -34,7 +34,7 @@ const value: fc.Arbitrary<string> = fc.oneof(
   fc.nat(600).map((length) => 'large'.repeat(length).slice(0, length)),
 );
 const end = fc.option(key, { nil: undefined });
-/** Around the clock's beginning, so that some have passed from the start and some never will. */
+/** Deadlines lie around the clock's start time, so that some have already passed and others lie well ahead. */
 const deadline = fc.oneof(
   { weight: 3, arbitrary: fc.constant(0) },
   { weight: 2, arbitrary: fc.integer({ min: 999_000, max: 1_020_000 }) },

@@ -1,6 +1,6 @@
 /**
- * What a store should hold, as a map of strings: each step makes a new state, so that any earlier one can be looked at
- * again. Bytes are characters of the same code, so that the order of strings is the order of bytes.
+ * The model of a store: a map of strings. Each step creates a new state, so earlier states stay available. Each byte is the
+ * character with the same code, so strings sort as their bytes do.
  */
 
 import type { Entry, KeyedEntry } from '../core/index.ts';
@@ -8,9 +8,9 @@ import type { IteratorOptions } from '../core/read/storage-iterator.ts';
 
 export interface ModelEntry {
   readonly meta: string;
-  /** `undefined`: a tombstone, which has a meta. */
+  /** `undefined` for a tombstone, which still has a meta. */
   readonly value: string | undefined;
-  /** 0: none. */
+  /** 0 means no deadline. */
   readonly deadline: number;
 }
 
@@ -46,7 +46,7 @@ function isWithin(key: string, from: string, to: string | undefined): boolean {
   return key >= from && (to === undefined || key < to);
 }
 
-/** What is known of a key at a time; `undefined`: nothing. */
+/** Returns the entry of a key at the time `now`, or `undefined` if the key has neither a value nor a tombstone. */
 export function entryAt(state: ModelState, key: string, now: number): ModelEntry | undefined {
   const entry = state.get(key);
   if (entry === undefined) return undefined;
@@ -54,7 +54,7 @@ export function entryAt(state: ModelState, key: string, now: number): ModelEntry
   return value === undefined && entry.meta === '' ? undefined : { ...entry, value };
 }
 
-/** In the order of the iteration, without regard to the limit. */
+/** Returns the entries that an iterator with these options yields, in order. Ignores `limit`. */
 export function iterated(state: ModelState, options: IteratorOptions, now: number): [string, ModelEntry][] {
   const found: [string, ModelEntry][] = [];
   for (const key of [...state.keys()].sort()) {

@@ -1,4 +1,4 @@
-/** Runs before each test file: Node's part gives out Buffers, to the whole process, and one of its tests may have run. */
+/** Runs before each test file, and restores plain Uint8Arrays. An earlier `openStorage` switches the whole process to Buffers. */
 
 import { accelerateAllocation } from '../core/index.ts';
 

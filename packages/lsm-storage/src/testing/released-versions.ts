@@ -1,6 +1,5 @@
 /**
- * Purge rules for tests, as a caller with two key ranges gives them: versions are single characters, the first of each
- * meta, and what is released stays so.
+ * Purge rules for tests, with two key ranges. A version is the first character of a meta. A released version stays released.
  */
 
 import type { PurgeOptions, PurgeRule } from '../core/index.ts';
@@ -11,10 +10,10 @@ const BORDER = 'b';
 
 export class ReleasedVersions implements PurgeOptions {
   readonly versionAt: PurgeOptions['versionAt'] = { offset: 0, length: 1 };
-  /** Up to which version tombstones may go, in each range; '': none may. */
+  /** For each range, the highest version whose tombstones may be purged; '' allows no purge. */
   readonly #upTo: [string, string] = ['', ''];
 
-  /** Of the first or the second range. */
+  /** Allows purging tombstones up to version `upTo` in the first or the second range. */
   release(range: 0 | 1, upTo: string): void {
     if (upTo > this.#upTo[range]) this.#upTo[range] = upTo;
   }
@@ -27,7 +26,7 @@ export class ReleasedVersions implements PurgeOptions {
     return ranges.filter(({ upTo }) => upTo.length > 0);
   }
 
-  /** Whether nobody needs to find this tombstone any more. */
+  /** True if the entry is a tombstone that the rules allow to be purged. */
   mayBeGone(key: string, { meta, value }: ModelEntry): boolean {
     const upTo = this.#upTo[key < BORDER ? 0 : 1];
     return value === undefined && meta.length > 0 && meta.slice(0, 1) <= upTo;

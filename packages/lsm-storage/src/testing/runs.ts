@@ -1,4 +1,4 @@
-/** Sorted runs on simulated disks, for tests: described in words, written and opened as the engine does it. */
+/** Writes and opens sorted runs on simulated disks as the engine does, from keys and values given as strings. */
 
 import type { CrashableFileSystem } from '../contract/index.ts';
 import { BlockCache } from '../core/cache/block-cache.ts';
@@ -23,13 +23,13 @@ export const PLAN: RunPlan = {
   lastSequence: 50,
 };
 
-/** What a run is to hold: values by key, `undefined` for a tombstone; and ranges as `[from, to]`. */
+/** The contents of a run: values by key, with `undefined` for a tombstone, and range tombstones as `[from, to]`. */
 export interface RunContents {
   readonly entries: readonly (readonly [key: string, value: string | undefined])[];
   readonly ranges?: readonly (readonly [from: string, to: string | undefined])[];
 }
 
-/** Each key has the meta `m` and a deadline of its length, so that neither is the same everywhere. */
+/** The meta is `m` plus the key, and the deadline is the key's length, so that both vary between entries. */
 export function entryOf(key: string, value: string | undefined): RunEntry {
   const meta = bytes(`m${key}`);
   return { key: bytes(key), meta, deadline: key.length, value: value === undefined ? undefined : bytes(value) };
@@ -88,7 +88,7 @@ export function lookUp({ run, values }: OpenRun, key: string): string | undefine
   return found === undefined ? undefined : valueOf(found, values);
 }
 
-/** What was found, with a copy of the value where that is a part of a block. */
+/** Returns the entry, with a copy of its value if the value is a view of a block. */
 export function withValue(found: FoundEntry | undefined): RunEntry | undefined {
   const value = found?.value;
   const copy = value instanceof BytesPart ? { ...found, value: value.bytes.slice(value.start, value.end) } : found;

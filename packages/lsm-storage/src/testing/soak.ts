@@ -5,7 +5,7 @@
 
 interface Soak {
   readonly on: boolean;
-  /** For fast-check. */
+  /** Parameters for fast-check: a fixed seed, except in the soak. */
   readonly drawn: { readonly seed?: number };
   /** Long, because `npm test` runs the tests of the core at a low priority. */
   readonly timeout: number;

@@ -1,4 +1,4 @@
-/** Stores on simulated disks, for tests: the real engine, the real SQL, a disk that can lose power, a clock by hand. */
+/** Opens stores for tests with the real engine and the real SQL, on a disk that can lose power and with a manual clock. */
 
 import type { CrashableFileSystem } from '../contract/index.ts';
 import { StorageEngine, inlineJobs, noCodec } from '../core/index.ts';
@@ -16,7 +16,7 @@ export const text = (value: Uint8Array): string => decoder.decode(value);
 
 export interface StoreOverrides {
   readonly codec?: Codec;
-  /** Default: one of the store's own. */
+  /** Default: a new `ManualClock`. */
   readonly clock?: StorageClock;
   readonly jobs?: Jobs;
   readonly freeBytes?: () => number;
@@ -67,7 +67,7 @@ export function valueAt(store: StoreReads, key: string): string | undefined {
   return value === undefined ? undefined : text(value);
 }
 
-/** The code of the error that something fails with; `undefined` if it does not fail. */
+/** Returns the `code` of the error that `work` fails with, or `undefined` if it succeeds. */
 export async function codeOf(work: () => unknown): Promise<unknown> {
   try {
     await work();

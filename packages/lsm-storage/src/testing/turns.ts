@@ -1,4 +1,4 @@
-/** Waiting without a clock: for what can go on by itself. */
+/** Waits for pending microtasks, without using a clock. */
 
 /** Lets everything that is ready run, without waiting for time to pass. */
 export async function turns(): Promise<void> {

@@ -1,8 +1,8 @@
-/** A file system of which some calls do something else. */
+/** Wraps a file system to override some of its calls. */
 
 import type { FileSystem, OpenMode, StorageFile } from '../core/index.ts';
 
-/** What is given replaces the calls of the same name; the rest goes to `inner`. */
+/** `changes` overrides calls of the file system, and `changeFile` calls of its files. All other calls go to `inner`. */
 export function wrapFileSystem(
   inner: FileSystem,
   changeFile: (file: StorageFile) => Partial<StorageFile>,

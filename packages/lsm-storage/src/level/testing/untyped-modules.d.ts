@@ -1,14 +1,14 @@
-/** The parts that the tests use of modules which come without types. */
+/** Declares the parts of untyped modules that the tests use. */
 
 declare module 'tape' {
   import type { EventEmitter } from 'node:events';
 
   export interface TapeRow {
     readonly type: 'test' | 'assert' | 'end';
-    /** Of a test: its name; of an assertion: its message. */
+    /** The name of a test, or the message of an assertion. */
     readonly name?: string;
     readonly id?: number;
-    /** Of an assertion: the test it belongs to. */
+    /** The id of the test that an assertion belongs to. */
     readonly test?: number;
     readonly ok?: boolean;
     readonly operator?: string;

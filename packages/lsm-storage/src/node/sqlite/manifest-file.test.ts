@@ -6,7 +6,7 @@ import { temporaryDirectory } from '../testing/temporary-directory.ts';
 import { openReplacement } from './manifest-file.ts';
 import { writeLogAgain } from './manifest-log.ts';
 
-it('makes a manifest for the place of another one whole in its file with each commit, not with its close', async () => {
+it('openReplacement makes the database file complete after each commit, without waiting for close()', async () => {
   await using directory = await temporaryDirectory();
   const manifest = openReplacement(directory.path, 'new');
   await manifest.load();
@@ -20,7 +20,7 @@ it('makes a manifest for the place of another one whole in its file with each co
   await manifest.close();
 });
 
-it('tells with a code of the engine that its write-ahead log cannot be opened', async () => {
+it('writeLogAgain throws IO_ERROR if the write-ahead log cannot be opened', async () => {
   await using directory = await temporaryDirectory();
   const path = join(directory.path, 'manifest.db');
   await mkdir(`${path}-wal`);

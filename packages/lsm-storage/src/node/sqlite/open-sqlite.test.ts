@@ -15,7 +15,7 @@ function runOnNode(node: string, napi = '10'): void {
   vi.spyOn(process, 'versions', 'get').mockReturnValue({ ...process.versions, node, napi });
 }
 
-/** Uses a manifest in every way that makes compiled objects. Counts them, and those that a garbage collection then takes. */
+/** Makes every manifest call that creates native objects. Counts these objects, and how many a garbage collection frees. */
 async function countObjects(commits: number): Promise<{ made: number; collected: number }> {
   const sample = new Database(':memory:');
   const native: unknown = Reflect.get(sample, Object.getOwnPropertySymbols(sample)[0]!);
@@ -56,7 +56,7 @@ it('lets Node 20 collect the objects of better-sqlite3', async () => {
   expect((await countObjects(2)).collected).toBeGreaterThan(0);
 });
 
-it('lets Node 24 collect none of them, and keeps no more for more commits', async () => {
+it('keeps all objects of better-sqlite3 alive on Node 24, and further commits add no objects', async () => {
   runOnNode('24.19.0');
   const { made } = await countObjects(2);
   expect(await countObjects(10)).toEqual({ made, collected: 0 });
@@ -72,7 +72,7 @@ it.each(['20.19.0', '22.13.1', '23.5.0'])(
   },
 );
 
-it('is the only module that opens databases', () => {
+it('open-sqlite.ts is the only module that imports better-sqlite3', () => {
   const sources = join(import.meta.dirname, '../..');
   const importers = readdirSync(sources, { recursive: true, encoding: 'utf8' })
     .filter((file) => /(?<!\.test)\.ts$/.test(file))

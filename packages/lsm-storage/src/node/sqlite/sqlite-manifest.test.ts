@@ -88,7 +88,7 @@ describe('sqlite manifest', () => {
     ['the position', 'UPDATE state SET flushed_sequence = 2'],
     ['the position, gone', 'DELETE FROM state'],
     ['the set of runs of another time', 'UPDATE state SET checksum = checksum + 1'],
-  ])('refuses to load with %s changed', async (_, sql) => {
+  ])('load() reports CORRUPTION after tampering: %s', async (_, sql) => {
     const { database, manifest } = await filled();
     await manifest.load();
     database.exec(sql);
@@ -106,7 +106,7 @@ describe('sqlite manifest', () => {
     ['its first key', "UPDATE page SET first_key = x'00'"],
     ['its number', 'UPDATE page SET page = 1'],
     ['all of it gone', 'DELETE FROM page'],
-  ])('refuses a page with %s changed', async (_, sql) => {
+  ])('page() reports CORRUPTION after tampering with the page: %s', async (_, sql) => {
     const { database, manifest } = await filled();
     expect(manifest.page(1, 0)).toEqual(RUN.pages[0]);
     database.exec(sql);
@@ -118,7 +118,7 @@ describe('sqlite manifest', () => {
     ['one of them', "UPDATE page SET first_key = x'00'"],
     ['one of them gone', 'DELETE FROM page'],
     ['one too many', "INSERT INTO page VALUES (1, 1, x'05', 0, x'', x'')"],
-  ])('refuses the keys of pages with %s changed', async (_, sql) => {
+  ])('pageKeys() reports CORRUPTION after tampering with the keys: %s', async (_, sql) => {
     const { database, manifest } = await filled();
     expect(manifest.pageKeys(1)).toEqual([new Uint8Array(0)]);
     database.exec(sql);
@@ -126,7 +126,7 @@ describe('sqlite manifest', () => {
     await manifest.close();
   });
 
-  it('reads no row for an edit, and still has the right checksum after one that failed halfway', async () => {
+  it('commit() reads no rows, and keeps the checksum right after an edit that failed halfway', async () => {
     const { database, manifest } = await filled();
     const numbered = (number: number): AddedRun => {
       const valueFile = { number: number + 1, bytes: 90, values: 1, footerChecksum: number };
@@ -150,7 +150,7 @@ describe('sqlite manifest', () => {
     await manifest.close();
   });
 
-  it('refuses another version, and a database of somebody else', async () => {
+  it('load() refuses another format version, and a database of another program', async () => {
     const { database, manifest } = await filled();
     for (const version of [1, MANIFEST_VERSION + 1]) {
       database.pragma(`user_version = ${version}`);
@@ -163,7 +163,7 @@ describe('sqlite manifest', () => {
     expect(await codeOf(() => new SqliteManifest(foreign, noCopies).load())).toBe('CORRUPTION');
   });
 
-  it('says so when another connection holds the database', async () => {
+  it('load() fails with LOCKED if another connection holds the database', async () => {
     await using directory = await temporaryDirectory();
     const path = join(directory.path, 'manifest.db');
     const options = {
@@ -181,7 +181,7 @@ describe('sqlite manifest', () => {
 });
 
 describe('manifest file', () => {
-  it('copies itself while it is read, and waits with the next edit', async () => {
+  it('copyTo() allows reads during the copy, and delays the next commit', async () => {
     await using directory = await temporaryDirectory();
     await mkdir(join(directory.path, 'copy'));
     const manifest = openManifestFile(directory.path);
@@ -212,19 +212,19 @@ describe('manifest file', () => {
     expect(database.pragma('synchronous', { simple: true })).toBe(FULL);
     expect(database.pragma('journal_mode', { simple: true })).toBe('wal');
     expect(database.pragma('locking_mode', { simple: true })).toBe('exclusive');
-    // Of use on macOS alone.
+    // Only macOS uses this setting.
     expect(database.pragma('fullfsync', { simple: true })).toBe(1);
     database.close();
   });
 
-  it('cannot be where there is no directory', async () => {
+  it('load() fails with IO_ERROR if the directory is missing', async () => {
     await using directory = await temporaryDirectory();
     expect(await codeOf(() => openManifestFile(join(directory.path, 'missing')).load())).toBe('IO_ERROR');
   });
 });
 
 describe('manifest image', () => {
-  it('is, after power is lost at any call, the state before an edit or after it', async () => {
+  it('holds the state before or after an edit, whichever call a power loss interrupts', async () => {
     const base = new CrashableFileSystem();
     const first = await openManifestImage(base);
     await first.load();

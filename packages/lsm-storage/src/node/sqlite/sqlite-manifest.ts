@@ -88,13 +88,13 @@ export class SqliteManifest implements Manifest {
   readonly #options: SqliteManifestOptions;
   readonly #statements: Map<string, SqliteStatement> = new Map();
   #selectPage: SqliteStatement | undefined;
-  /** Follows the edits, so that a commit reads no row. `undefined` after a failed edit: the next one reads them again. */
+  /** Updated by each edit, so that a commit reads no rows. `undefined` after a failed edit: the next commit rereads the rows. */
   #checksums: Checksums | undefined;
   #swept = false;
-  /** Never rejects. */
+  /** Resolves when the copy in progress has ended. Never rejects. */
   #copying: Promise<void> = Promise.resolve();
 
-  /** Takes ownership of the database: `close` closes it. A function is called by `load`, when the store is locked. */
+  /** Takes ownership of the database: `close` closes it. If `database` is a function, `load` calls it once the store is locked. */
   constructor(database: SqliteDatabase | (() => SqliteDatabase), options: SqliteManifestOptions) {
     this.#source = database;
     this.#options = options;

@@ -10,7 +10,7 @@ const noLinks = (): Promise<never> => Promise.reject(Object.assign(new Error('no
 it.each([
   ['links a file', undefined, true],
   ['copies it where there are no links', noLinks, false],
-])('%s, and replaces nothing', async (_, makeLink, same) => {
+])('linkOrCopy %s, and never overwrites the target', async (_, makeLink, same) => {
   await using directory = await temporaryDirectory();
   const [from, to] = [join(directory.path, 'from'), join(directory.path, 'to')];
   expect(await codeOf(() => linkOrCopy(from, to, makeLink))).toBe('ENOENT');

@@ -19,7 +19,7 @@ describe('makeDirectory', () => {
     await expect(makeDirectory(join(directory.path, 'file'))).rejects.toMatchObject({ code: 'ALREADY_EXISTS' });
   });
 
-  it.skipIf(process.platform !== 'linux')('ends where the system takes no directories', async () => {
+  it.skipIf(process.platform !== 'linux')('fails instead of hanging under /proc', async () => {
     await expect(makeDirectory('/proc/nope')).rejects.toMatchObject({ name: 'StorageError' });
   });
 });

@@ -17,7 +17,7 @@ it.each([
   ],
   ['the bindings file.)', 'pnpm approve-builds', new Error('Could not locate the bindings file. Tried:\n → a.node')],
   ['GLIBC_2.34', 'to version 12', dlopen("/lib/libc.so.6: version `GLIBC_2.34' not found")],
-])('one line names the cause "%s" and the remedy "%s", and no data file', (reason, remedy, cause) => {
+])('nativeFailure names the cause "%s" and the remedy "%s", and no data file', (reason, remedy, cause) => {
   expect(isLoadFailure(cause)).toBe(true);
   const { message } = fileError(nativeFailure('better-sqlite3', cause), 'opening manifest.db');
   expect(message).toMatch(/^the native module better-sqlite3 does not load .*$/);
@@ -44,7 +44,7 @@ it('a project in a directory named lib is no global installation', () => {
   expect(nativeFailure('zstd-napi', dlopen('invalid ELF header'), href).message).toContain('npm pkg set');
 });
 
-it('opening a database tells a missing binary from a missing file', () => {
+it('openSqlite distinguishes a missing native binary from a missing database file', () => {
   const options = { readonly: false, nativeBinding: 'missing.node' };
   expect(() => openSqlite(':memory:', options)).toThrow(/does not load \(Cannot find module .*allowScripts/);
   expect(() => openSqlite('missing.db', { readonly: true })).toThrow('unable to open database file');

@@ -114,7 +114,7 @@ export class NodeFile implements StorageFile {
     this.#durableChanges = changes;
   }
 
-  /** Only for a file that is always pooled: otherwise a small write needs no trip of its own. */
+  /** Works only if the file is always pooled. Otherwise small writes are synchronous, so there is no trip through the pool to save. */
   tryWriteAndSync(position: number, chunks: readonly Uint8Array[]): Promise<void> | undefined {
     if (this.#closed || !this.#writable || !this.#alwaysPooled || process.platform !== 'linux') return undefined;
     const { now } = (this.#synced ??= new SyncedDescriptor(this.#descriptor.now, this.#calls));
@@ -127,7 +127,7 @@ export class NodeFile implements StorageFile {
     if (this.#closed) return;
     this.#closed = true;
     try {
-      // Its writes have all reported their result, so a failure to close it means nothing.
+      // All writes through the O_DSYNC descriptor have reported their results, so a failure to close it loses nothing.
       if (this.#synced !== undefined) await this.#synced.close().catch(() => undefined);
       await this.#descriptor.close();
     } catch (cause) {

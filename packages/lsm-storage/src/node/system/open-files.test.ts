@@ -14,7 +14,7 @@ const IDLE_DESCRIPTORS = join(import.meta.dirname, '../testing/idle-descriptors-
 const through = ['sh', '-c', 'ulimit -n 120; exec "$@"', 'sh'];
 const onLinux = process.platform === 'linux';
 
-/** Files of one byte, their number, open for reading among `openFiles`. */
+/** Creates files that each hold their number as one byte, and opens them for reading through `openFiles`. */
 async function numberedFiles(directory: string, count: number, openFiles: OpenFiles): Promise<NodeFile[]> {
   const fileSystem = new NodeFileSystem(directory);
   const files: NodeFile[] = [];
@@ -53,7 +53,7 @@ describe('open files', () => {
     expect(openIn(directory.path)).toBe(0);
   });
 
-  it('looks at no other file when one is removed', async () => {
+  it('removing a file does not inspect the other open files', async () => {
     await using directory = await temporaryDirectory();
     const openFiles = new OpenFiles(2);
     const path = join(directory.path, '0');
@@ -66,7 +66,7 @@ describe('open files', () => {
     for (const file of [...files, other]) await file.close();
   });
 
-  it('reads a file on that was removed or replaced while its descriptor was closed', async () => {
+  it('keeps reading a file that was removed or replaced while its descriptor was closed', async () => {
     await using directory = await temporaryDirectory();
     const openFiles = new OpenFiles(2);
     const files = await numberedFiles(directory.path, 9, openFiles);
@@ -91,7 +91,7 @@ describe('open files', () => {
   );
 
   it.runIf(onLinux)(
-    'lets a store have more files than the process may open, and refuses writes only as long as none can be opened',
+    'lets a store have more files than the descriptor limit, and refuses writes only while no file can be opened',
     { tags: 'thorough' },
     async () => {
       await using directory = await temporaryDirectory('/dev/shm');

@@ -41,7 +41,7 @@ export class KeptDescriptor implements Descriptor {
 
 /** This many descriptors are used without checking the limit of the process. */
 const MIN_FILES = 32;
-/** Each thread may use one of this many parts of the process's limit. The rest is for connections. */
+/** Each thread may use the process's descriptor limit divided by this number. The rest is for connections. */
 const PARTS_OF_LIMIT = 8;
 /** The assumed limit if the system does not report one. */
 const USUAL_LIMIT = 1024;

@@ -47,7 +47,7 @@ describe('openStorage', () => {
     expect(readableWith(OTHERS, join(home, 'backup'))).toEqual([]);
   });
 
-  it('closes the existing files of a store to other users, and leaves the directory and foreign files alone', async () => {
+  it('makes the existing files of a store private, and leaves the directory and foreign files alone', async () => {
     await useStore(home);
     writeFileSync(join(home, 'notes.txt'), '');
     openToAll();

@@ -7,7 +7,7 @@ import { constants } from 'node:fs';
 import type { FileCalls } from './file-calls.ts';
 
 export class SyncedDescriptor {
-  /** Undefined until it is open, and for ever if it cannot be opened. */
+  /** The descriptor. Undefined until it is open, and for ever if it cannot be opened. */
   now: number | undefined;
   readonly #calls: FileCalls;
   readonly #opening: Promise<unknown>;

@@ -1,4 +1,4 @@
-/** Processes of tests, which say what they have to say in lines. */
+/** Runs test scripts as child processes, and collects their lines of output. */
 
 import { spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
@@ -12,13 +12,13 @@ export interface ProcessOutcome {
 
 export interface ProcessOptions {
   readonly environment?: NodeJS.ProcessEnv;
-  /** A command that starts the process, put before it. */
+  /** A wrapper command, such as `unshare`, that starts the process. */
   readonly through?: readonly string[];
-  /** After which it is killed. */
+  /** The process is killed after this many milliseconds. */
   readonly timeout: number;
 }
 
-/** Runs a TypeScript file to its end, whatever that is. */
+/** Runs a TypeScript file until it exits or is killed. */
 export async function runScript(
   script: string,
   args: readonly unknown[],

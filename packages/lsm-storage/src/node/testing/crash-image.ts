@@ -1,12 +1,12 @@
-/** What a killed process would leave of a store: a copy of its files as the kernel has them now. */
+/** Copies the files of an open store as the kernel has them now, which is the state that a killed process would leave. */
 
 import { spawnSync } from 'node:child_process';
 import { rmSync } from 'node:fs';
 
-/** A job that ends at this moment may take a file away while it is copied; while this thread waits, no other begins. */
+/** A job that ends during the copy may remove a file. No new job starts while this thread blocks, so a few attempts suffice. */
 const ATTEMPTS = 3;
 
-/** By another process: if this one closed a file of SQLite's, it would lose SQLite's locks on it. */
+/** Copies in another process, because closing one of SQLite's files in this process would release SQLite's locks on it. */
 export function takeCrashImage(store: string, image: string): void {
   let said = '';
   for (let attempt = 0; attempt < ATTEMPTS; attempt++) {

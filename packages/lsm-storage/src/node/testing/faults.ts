@@ -1,25 +1,25 @@
-/** The faults that a store is put through in a process of its own. */
+/** The disk faults that `faulty-process.ts` injects into a store. */
 
 import { CHANGES, type DiskCall, type FaultPlan } from './faulty-disk.ts';
 
 export interface Fault {
   readonly name: string;
   readonly during: 'opening' | 'writing' | 'checkpoint' | 'closing' | 'repair';
-  /** From which call on, is drawn up to this one: about as many as there are, or 1 where all depends on its coming. */
+  /** The fault starts at a random call from 1 to this number: about the count of such calls, or 1 if the fault must occur. */
   readonly within: number;
   readonly plan: Omit<FaultPlan, 'from'>;
 }
 
 /**
- * `not opened`, `not closed`: that call failed; `poisoned`; `refused`: writes failed with `DISK_FULL` for a while;
- * `unharmed`: whoever called saw nothing of it.
+ * `not opened`, `not closed`: the open or the close failed. `poisoned`: the engine stopped accepting writes. `refused`: writes
+ * failed with `DISK_FULL` for a while. `unharmed`: the caller noticed no fault.
  */
 export type Outcome = 'not opened' | 'not closed' | 'poisoned' | 'refused' | 'unharmed';
 
 export interface FaultReport {
   readonly fault: string;
   readonly from: number;
-  /** The calls that were struck. */
+  /** The calls into which a fault was injected. */
   readonly struck: readonly DiskCall[];
   readonly outcome: Outcome;
 }

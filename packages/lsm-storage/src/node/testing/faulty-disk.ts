@@ -1,6 +1,6 @@
 /**
- * The other side of `testdata/faulty-disk.c`: compiles it, starts processes with it, and tells it which calls are to
- * fail, from within such a process or from outside.
+ * Controls `testdata/faulty-disk.c`: compiles the library, preloads it into processes, and tells it which calls must fail. The plan
+ * can be changed from inside such a process or from outside.
  */
 
 import { execFileSync, spawnSync } from 'node:child_process';
@@ -30,18 +30,19 @@ const ACTIONS = ['pass', 'fail', 'half-then-fail', 'half', 'fill', 'kill'] as co
 export type DiskCall = (typeof CALLS)[number];
 
 export interface FaultPlan {
-  /** Those that are counted and may be struck. Of `open64` only what may create a file. */
+  /** The calls that are counted and may get a fault. `open64` counts only if it may create a file. */
   readonly calls: readonly DiskCall[];
   /**
-   * What becomes of a call that is struck: it fails; it does half of its work and then fails, or says that it did half;
-   * the first does half and the rest fail, as a disk fills up; or it does half and the process is killed.
+   * The fault. `fail`: the call fails. `half-then-fail`: it does half of its work and fails. `half`: it does and reports half.
+   * `fill`: the first call does half and later ones fail, as on a disk that fills up. `kill`: it does half, and the process is
+   * killed.
    */
   readonly action: (typeof ACTIONS)[number];
   readonly error?: 'EIO' | 'ENOSPC' | 'EDQUOT';
-  /** The first of them that is struck, counted from 1, and how many are from there on. */
+  /** The first call that gets a fault, counted from 1. `count` calls in a row get one. */
   readonly from: number;
   readonly count: number;
-  /** What the names of the files end in; default: any. */
+  /** Limits the faults to files whose names end in this suffix. Default: all files. */
   readonly suffix?: string;
 }
 
@@ -58,7 +59,7 @@ export const CHANGES: readonly DiskCall[] = CALLS.filter((call) => !/read/.test(
 export class FaultyDisk {
   readonly #descriptor: number;
 
-  /** `path`: of a plan that was made by {@link writeEmptyPlan}. */
+  /** `path` is a plan file that {@link writeEmptyPlan} has created. */
   constructor(path: string) {
     this.#descriptor = openSync(path, 'r+');
   }
@@ -71,26 +72,26 @@ export class FaultyDisk {
     numbers.set([0, ACTIONS.indexOf(plan.action), error, plan.from, Math.min(plan.count, 2 ** 32 - 1)]);
     bytes.write(plan.suffix ?? '', SUFFIX_AT);
     writeSync(this.#descriptor, bytes, 0, PLAN_BYTES, 0);
-    // Last: from here on it holds.
+    // The calls are written last, because they activate the plan.
     this.#writeCalls(plan.calls);
   }
 
-  /** From now on all calls pass; the counts stay. */
+  /** Stops injecting faults, and keeps the counters. */
   disarm(): void {
     this.#writeCalls([]);
   }
 
-  /** Calls since it was armed that the plan counts. */
+  /** The number of calls that matched the plan since `arm`. */
   get seen(): number {
     return this.#number(SEEN);
   }
 
-  /** Those that were struck. */
+  /** The number of calls that got a fault. */
   get struck(): number {
     return this.#number(STRUCK);
   }
 
-  /** The names of the calls that were struck. */
+  /** The names of the calls that got a fault. */
   get struckCalls(): DiskCall[] {
     return CALLS.filter((_, i) => this.#number(EACH + i) > 0);
   }
@@ -111,18 +112,18 @@ export class FaultyDisk {
   }
 }
 
-/** A plan under which no call is struck. */
+/** Writes a plan that injects no faults. */
 export function writeEmptyPlan(path: string): void {
   writeFileSync(path, new Uint8Array(PLAN_BYTES));
 }
 
-/** Why processes cannot be given a faulty disk here; `undefined`: they can. */
+/** Returns why faults cannot be injected on this machine, or `undefined` if they can. */
 export function whyNoFaultyDisk(): string | undefined {
   if (process.platform !== 'linux') return 'needs Linux';
   return spawnSync('cc', ['--version']).status === 0 ? undefined : 'needs a C compiler';
 }
 
-/** Compiles the library into a directory; returns the environment of a process whose files under `root` it governs. */
+/** Compiles the library into `directory`, and returns the environment that makes it inject faults into files under `root`. */
 export function faultyEnvironment(directory: string, root: string, plan: string): NodeJS.ProcessEnv {
   const library = join(directory, 'faulty-disk.so');
   const source = join(import.meta.dirname, '../../../testdata/faulty-disk.c');

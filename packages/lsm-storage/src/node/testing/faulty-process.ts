@@ -1,9 +1,9 @@
 /**
- * A process on a faulty disk: a store lives through one fault after another, and says of each what came of it.
+ * Puts a store through one disk fault after another, and prints the outcome of each.
  *
  *     faulty-process.ts DIRECTORY SEED ROUNDS
  *
- * The plan's path is in FAULTY_DISK_PLAN, the store in DIRECTORY/store. Ends with an error if the store breaks a promise.
+ * The plan's path is in FAULTY_DISK_PLAN, the store in DIRECTORY/store. Exits with an error if the store breaks a guarantee.
  */
 
 import { rmSync } from 'node:fs';
@@ -27,7 +27,7 @@ const SIZES: OpenStorageOptions = { memtableBytes: 64 * 1024, blockBytes: 1024, 
 
 const disk = new FaultyDisk(process.env['FAULTY_DISK_PLAN'] ?? '');
 const random = seededRandom(seed);
-/** Up to which call each fault may begin: for the first time certainly one that comes, later lowered to those that came. */
+/** For each fault, the latest call at which a repetition may start it. Lowered to the calls seen if the fault did not occur. */
 const reach = FAULTS.map(({ within }) => 3 * within);
 const ledger = new Ledger();
 let written = 0;
@@ -47,7 +47,7 @@ for (let round = 0; round < rounds; round++) {
   }
 }
 
-/** Opens, writes and closes the store, with the fault in one of them, then looks at what there is without it. */
+/** Opens, writes and closes the store with the fault in one phase. Then checks the store on a healthy disk. */
 async function live(fault: Fault, arm: () => void): Promise<Outcome> {
   if (fault.during === 'repair') await repair(arm);
   if (fault.during === 'opening') arm();
@@ -81,7 +81,7 @@ async function recoverWith(outcome: Outcome): Promise<Outcome> {
   return outcome;
 }
 
-/** Whether any write, or the flush behind them, was refused for want of space. */
+/** Writes and flushes. Returns true if a write or the flush failed with `DISK_FULL`. */
 async function writeAll(engine: StorageEngine): Promise<boolean> {
   const codes: Promise<unknown>[] = [];
   for (let i = 0; i < WRITES; i++) {
@@ -93,7 +93,7 @@ async function writeAll(engine: StorageEngine): Promise<boolean> {
   return refused || (await codeOf(() => engine.flush())) === 'DISK_FULL';
 }
 
-/** What is on the disk now is what a killed process leaves. */
+/** Checks a copy of the current files, which is the state that a killed process would leave. */
 async function crash(): Promise<void> {
   const image = join(directory, '..', 'image');
   takeCrashImage(path, image);
@@ -102,7 +102,7 @@ async function crash(): Promise<void> {
   await engine.close();
 }
 
-/** One that failed can be made anew under its name. */
+/** Makes a checkpoint under the fault. If that fails, a retry with the same name must succeed. */
 async function checkpoint(engine: StorageEngine, arm: () => void): Promise<void> {
   arm();
   const failed = (await engine.checkpoint('copy').catch(assertStorageError)) === undefined;
@@ -117,7 +117,7 @@ async function checkpoint(engine: StorageEngine, arm: () => void): Promise<void>
   rmSync(join(path, 'checkpoints'), { recursive: true });
 }
 
-/** One that failed can be begun again. */
+/** Repairs the store under the fault. If that fails, a retry must succeed. */
 async function repair(arm: () => void): Promise<void> {
   arm();
   const report = await repairStorage(path).catch(assertStorageError);
@@ -131,7 +131,7 @@ async function assertPoisoned(engine: StorageEngine): Promise<void> {
   ledger.assertRead(engine);
 }
 
-/** A flush and a compaction may each still fail with what they met before the disk was well again; the next may not. */
+/** One flush and one compaction may still fail with a fault from before `disarm`. The third wait must succeed. */
 async function settle(engine: StorageEngine): Promise<void> {
   for (let thread = 0; thread < 2; thread++) await engine.settled().catch(assertStorageError);
   if (!isPoisoned(engine)) await engine.settled();
@@ -141,7 +141,7 @@ function isPoisoned(engine: StorageEngine): boolean {
   return engine.stats().state === 'poisoned';
 }
 
-/** Writes resume by themselves. */
+/** Checks that writes succeed again without a reopening. */
 async function goOn(engine: StorageEngine): Promise<void> {
   const code = await ledger.write(engine, seededWrite(seed, written++));
   if (code !== undefined) throw new Error('a write failed on a disk that is well again', { cause: code });

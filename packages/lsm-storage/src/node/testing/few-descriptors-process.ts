@@ -1,6 +1,6 @@
 /**
- * A process that may open few files. It fills the store in the directory given as its argument with more of them, reads
- * everything at once, and writes while nothing can be opened any more. Says what came of each.
+ * A process with a low descriptor limit. It fills the store in the given directory with more files than that, reads all values at
+ * once, and writes while no file can be opened. It prints the outcome of each step.
  */
 
 import { spawn } from 'node:child_process';
@@ -58,8 +58,8 @@ function say(line: string): void {
 }
 
 /**
- * Sets how many descriptors this process may have; `''`: as many as at the start. With three, nothing can be opened, since
- * its standard streams have them. Another process does it, which must have been started while there were descriptors.
+ * Sets the descriptor limit of this process; `''` restores the original. With 3 no file can be opened, because the standard streams
+ * use all three. A helper process sets the limit, and must be started while descriptors are free.
  */
 async function allowDescriptors(count: number | ''): Promise<void> {
   limiter.stdin.write(`${count}\n`);

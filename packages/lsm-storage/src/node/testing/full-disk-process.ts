@@ -1,7 +1,6 @@
 /**
- * A process on a small disk that fills up, under the log, under a flush, under a compaction and around an opening, and that
- * is emptied by deletions. It
- * says what it has been through, and ends with an error if the store breaks a promise.
+ * Fills a small disk during a log write, a flush, a compaction and an opening, and then frees it by deletions. Prints the name of
+ * each finished scene, and exits with an error if the store breaks a guarantee.
  *
  *     full-disk-process.ts DISK PLACE SEED ROUNDS      a small disk, and a directory on another one
  */
@@ -47,12 +46,12 @@ async function scene(
   process.stdout.write(`${name}\n`);
 }
 
-/** A group finds no space, wherever it is cut off; what is left of it harms nobody, not even after a crash. */
+/** The disk fills up in the middle of a commit group. The partly written group must do no harm, even after a crash. */
 async function fillLog(engine: StorageEngine): Promise<void> {
   ballast.grow(8 * MIB);
   while ((await write(engine, 100_000)) === undefined);
   assert.ok(written > 50);
-  // None of them is smaller than the one that was refused.
+  // These writes are at least as large as the refused one, so they must be refused too.
   for (const bytes of [200_000, 112_000, 150_000]) {
     await assertRefuses(engine, bytes);
     await assertCrashStands();
@@ -62,7 +61,7 @@ async function fillLog(engine: StorageEngine): Promise<void> {
   await engine.close();
 }
 
-/** The flush fails first; writes are refused when memory is full of what cannot be flushed. */
+/** The flush fails first. Writes are refused once the memtables are full and cannot be flushed. */
 async function fillUnderFlush(engine: StorageEngine): Promise<void> {
   while (engine.stats().memtables === 1) await write(engine, 10_000);
   await engine.settled();
@@ -81,7 +80,7 @@ async function fillUnderFlush(engine: StorageEngine): Promise<void> {
   await engine.close();
 }
 
-/** The merge is given up and its file removed; it succeeds once there is space. */
+/** The compaction fails and its output file is removed. A retry succeeds once there is space. */
 async function fillUnderCompaction(engine: StorageEngine): Promise<void> {
   for (let run = 0; run < 3; run++) {
     for (let i = 0; i < 40; i++) await write(engine, 10_000);
@@ -104,7 +103,7 @@ async function fillUnderCompaction(engine: StorageEngine): Promise<void> {
   await engine.close();
 }
 
-/** Without space a store is opened, closed and read, or says that it needs some, and nothing of it is lost. */
+/** On a full disk a store opens, reads and closes, or fails with `DISK_FULL`. It loses no data. */
 async function fillAroundOpening(engine: StorageEngine, options: OpenStorageOptions): Promise<void> {
   for (let i = 0; i < 200; i++) await write(engine, 10_000);
   await engine.settled();
@@ -126,7 +125,7 @@ async function fillAroundOpening(engine: StorageEngine, options: OpenStorageOpti
   ballast.remove();
 }
 
-/** Full of the store itself, it takes deletions and what is marked as making room, and then the rest again. */
+/** A store that has filled the disk accepts deletions and writes with `makesRoom`, and afterwards all writes again. */
 async function emptyByDeletions(engine: StorageEngine): Promise<void> {
   const end = Buffer.from('half~');
   for (const deletion of [
@@ -159,7 +158,7 @@ async function assertRefuses(engine: StorageEngine, bytes: number): Promise<void
   ledger.assertRead(engine);
 }
 
-/** What is on the disk now is what a killed process leaves. */
+/** Checks a copy of the current files, which is the state that a killed process would leave. */
 async function assertCrashStands(): Promise<void> {
   const image = join(place, 'image');
   takeCrashImage(path, image);

@@ -1,6 +1,6 @@
 /**
- * A process in which files that it does not read have the last descriptors. In the directory given as its argument it lists
- * the names, and links a file into `elsewhere`: on another disk, where it takes a copy. Says what succeeded.
+ * A process whose last descriptors are held by idle files. It lists the given directory, and links a file into `elsewhere`, which
+ * is on another disk and so needs a copy. It prints each step that succeeded.
  */
 
 import { openSync } from 'node:fs';
@@ -20,7 +20,7 @@ takeDescriptors();
 await fileSystem.link('file', 'elsewhere/file');
 say('copied');
 
-/** First those of the idle files, then all that are left. */
+/** Reopens the descriptors of the idle files, and then uses up all remaining descriptors. */
 function takeDescriptors(): void {
   for (const file of idle) file.readSync(0, 1);
   try {

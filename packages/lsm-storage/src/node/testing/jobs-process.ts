@@ -1,4 +1,4 @@
-/** A process that has a job done on a thread, leaves the thread as it is, and says how the job ended. Its argument is the thread's entry. */
+/** Runs one job on a worker thread, prints the result, and does not stop the thread. The argument is the worker's entry point. */
 
 import { WorkerJobs } from '../worker-jobs.ts';
 import { rehearsal, SUCCEED } from './rehearsals.ts';

@@ -1,7 +1,7 @@
 /**
- * What a store was given and what it answered, hence what must be in it. A write that was acknowledged is there; one that
- * was refused for want of space is not; of those that a failure left unanswered, any number of the first may be there,
- * each whole.
+ * Records the writes to a store and their outcomes, and so knows which contents are allowed. An acknowledged write must be present,
+ * and one refused for lack of space must be absent. Of the writes with an unknown outcome, any prefix may be present, each write
+ * whole.
  */
 
 import type { BatchOperation, StorageEngine } from '../../core/index.ts';
@@ -18,7 +18,7 @@ export class Ledger {
     this.#acknowledged = new Map(contents);
   }
 
-  /** Writes, and enters the outcome; the code of what it fails with. */
+  /** Makes the write and records its outcome. Returns the error code, or `undefined` on success. */
   async write(engine: StorageEngine, write: Write): Promise<unknown> {
     const code = await codeOf(() => engine.batch(write));
     if (code === undefined) for (const operation of write) carryOut(operation, this.#acknowledged);
@@ -27,13 +27,13 @@ export class Ledger {
     return code;
   }
 
-  /** Throws unless readers see what was acknowledged, and nothing else. */
+  /** Throws unless reads return exactly the acknowledged writes. */
   assertRead(engine: StorageEngine): void {
     const seen = contentsOf(engine);
     if (!sameContents(seen, this.#acknowledged)) throw new Error(`read: ${difference(seen, this.#acknowledged)}`);
   }
 
-  /** Throws unless an engine that was opened afterwards holds what it must; from then on that is what counts. */
+  /** Throws unless a reopened engine holds the acknowledged writes, plus a prefix of the writes with an unknown outcome. */
   assertFound(engine: StorageEngine): void {
     const found = contentsOf(engine);
     const wanted = new Map(this.#acknowledged);
@@ -46,7 +46,7 @@ export class Ledger {
     if (!sameContents(found, wanted)) throw new Error(`found: ${differences.at(-1)}`);
   }
 
-  /** What was found stands. */
+  /** Checks a reopened engine, and treats its contents as acknowledged from now on. */
   settle(engine: StorageEngine): void {
     this.assertFound(engine);
     this.#acknowledged = contentsOf(engine);

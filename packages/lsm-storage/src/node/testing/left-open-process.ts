@@ -1,6 +1,6 @@
 /**
- * A process that ends without closing its store, in the directory given as its argument. The disk has no space for a flush,
- * which is tried again and again.
+ * A process that exits without closing its store, whose directory is the argument. Meanwhile a flush keeps failing for lack of
+ * space, and is retried.
  */
 
 import { wrapFileSystem } from '../../testing/wrapped-file-system.ts';

@@ -1,6 +1,6 @@
 /**
- * A process that is killed by one of its own calls to the disk: makes seeded writes from a number on, several at a time,
- * says the number of each as it is acknowledged, and closes the store if it lives to make the last.
+ * A process that is killed in one of its disk calls. It makes the seeded writes from FIRST to LAST, several at a time, and prints
+ * the number of each acknowledged write. If it survives, it closes the store.
  *
  *     mortal-process.ts STORE SEED FIRST LAST here|threads      where jobs are done
  */

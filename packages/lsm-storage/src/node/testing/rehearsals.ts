@@ -1,4 +1,4 @@
-/** Jobs of {@link RehearsingWorker}s, by the number of the run that they plan; any other is as `rehearse` has it. */
+/** Test jobs for `rehearsing-worker.ts`. The run number in the plan selects the behaviour; `rehearse` handles other numbers. */
 
 import type { CompactionJob } from '../../core/ports/job.ts';
 
@@ -8,7 +8,7 @@ export const CRASH = 100;
 export const EXIT = 101;
 /** Pauses for a day, then succeeds. */
 export const PAUSE = 102;
-/** Answers with what is in the directory, the codec's id and the thread's in an error. */
+/** Fails with a message that lists the directory's files, the codec's id and the thread's id. */
 export const CONFESS = 103;
 /** Fails with the priority of its thread as the message. */
 export const REPORT_PRIORITY = 104;

@@ -1,4 +1,4 @@
-/** A worker thread for tests: it rehearses jobs, and some of them badly. */
+/** A worker thread that runs the test jobs of `rehearsals.ts`. Some of them crash or fail on purpose. */
 
 import { getPriority } from 'node:os';
 import { threadId } from 'node:worker_threads';

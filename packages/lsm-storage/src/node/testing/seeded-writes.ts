@@ -1,6 +1,6 @@
 /**
- * Writes that follow from a seed and their number alone, so that one process can make them and another one knows what
- * they were. Each also puts its number under one key, by which it can be told from the contents which was the last.
+ * Writes that depend only on a seed and their number, so that one process can make them and another can check them. Each write also
+ * stores its number under a fixed key, which shows the last write that a store holds.
  */
 
 import { seededRandom, type Random } from '../../contract/index.ts';
@@ -10,7 +10,7 @@ import { carryOut } from '../../testing/carry-out.ts';
 const NUMBER_KEY = 'number';
 const KEYS = 40;
 
-/** Mostly small values, some kept apart from their entries, every tenth too large to be written in the call itself. */
+/** Most values are small, and some go to value files. Every tenth write is too large for a synchronous file write. */
 export function seededWrite(seed: number, number: number): BatchOperation[] {
   const random = seededRandom(seed * 1_000_003 + number);
   const operations: BatchOperation[] = Array.from({ length: random() < 0.2 ? 3 : 1 }, () => drawOperation(random));
@@ -31,18 +31,18 @@ function drawKey(random: Random): Uint8Array {
   return Buffer.from(`key${10 + Math.floor(random() * KEYS)}`);
 }
 
-/** Text that compression makes hardly smaller than three quarters. */
+/** Returns random base64 text, which compresses to no less than about three quarters of its size. */
 export function seededValue(random: Random, length: number): Uint8Array {
   const words = Uint32Array.from({ length: Math.ceil((length * 3) / 16) }, () => Math.floor(random() * 2 ** 32));
   return Buffer.from(Buffer.from(words.buffer).toString('base64').slice(0, length));
 }
 
-/** The number of the last write that a store contains, -1 if none; the contents are those of this write and all before. */
+/** Returns the number of the last write that a store contains, or -1 if it contains no write. */
 export function lastNumberIn(contents: ReadonlyMap<string, string>): number {
   return Number(contents.get(NUMBER_KEY) ?? -1);
 }
 
-/** What a store contains after the writes up to a number. */
+/** Returns the expected contents of a store after the writes 0 to `last`. */
 export function contentsAfter(seed: number, last: number): Map<string, string> {
   const contents = new Map<string, string>();
   for (let number = 0; number <= last; number++) {

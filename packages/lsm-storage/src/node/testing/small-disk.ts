@@ -1,12 +1,11 @@
 /**
- * A small disk of its own for a process: a tmpfs in a mount namespace that nobody else sees, and that is gone with the
- * process however it ends.
+ * Gives a process its own small disk: a tmpfs in a private mount namespace, which disappears however the process ends.
  */
 
 import { spawnSync } from 'node:child_process';
 import { closeSync, ftruncateSync, openSync, rmSync, writeSync } from 'node:fs';
 
-/** As root, or as whoever may have a user namespace. */
+/** The first command works for root, and the second for any user who may create a user namespace. */
 const NAMESPACES: readonly (readonly string[])[] = [
   ['unshare', '--mount'],
   ['unshare', '--user', '--map-root-user', '--mount'],
@@ -21,11 +20,11 @@ const [usable] = NAMESPACES.filter(([command = '', ...args]) => {
   return spawnSync(command, within(args, '/tmp', 1024 * 1024).concat('true')).status === 0;
 });
 
-/** Why no such disk can be had here; `undefined`: it can. */
+/** The reason why this machine cannot provide a small disk, or `undefined` if it can. */
 export const whyNoSmallDisk: string | undefined =
   usable === undefined ? 'needs unshare and the right to mount a tmpfs' : undefined;
 
-/** What starts a command with a disk of so many bytes on a directory: to be put before the command. */
+/** Returns a command prefix that mounts a disk of `bytes` bytes on `directory`, and then runs the rest of the command. */
 export function withSmallDisk(directory: string, bytes: number): string[] {
   if (usable === undefined) throw new Error(`a small disk ${whyNoSmallDisk}`);
   return within(usable, directory, bytes);
@@ -33,7 +32,7 @@ export function withSmallDisk(directory: string, bytes: number): string[] {
 
 const CHUNK = new Uint8Array(16 * 1024);
 
-/** A file that takes up what is left of a disk. */
+/** A file that fills the free space of a disk. */
 export class Ballast {
   readonly #path: string;
   #bytes = 0;
@@ -42,7 +41,7 @@ export class Ballast {
     this.#path = path;
   }
 
-  /** Grows by so many bytes, or until the disk is full. */
+  /** Grows by `most` bytes, or until the disk is full. */
   grow(most = Infinity): void {
     const descriptor = openSync(this.#path, 'a');
     try {
@@ -54,7 +53,7 @@ export class Ballast {
     }
   }
 
-  /** Grows until only so many bytes are left. */
+  /** Fills the disk except for `bytes` bytes. */
   leave(bytes: number): void {
     this.grow();
     const descriptor = openSync(this.#path, 'r+');
@@ -62,7 +61,7 @@ export class Ballast {
     closeSync(descriptor);
   }
 
-  /** Makes space of all of it. */
+  /** Removes the file, which frees its space. */
   remove(): void {
     rmSync(this.#path);
     this.#bytes = 0;

@@ -1,6 +1,6 @@
 /**
- * A process to be killed: opens the store in the directory given as its argument, says "open", then writes ever
- * further keys and says the number of each as it is acknowledged.
+ * A process for tests to kill. It opens the store in the given directory and prints "open". Then it writes new keys for ever, and
+ * prints the number of each acknowledged key.
  */
 
 import { openStorage } from '../index.ts';
