@@ -92,6 +92,8 @@ interface ScanOptions {
 
 export function readScanOptions(words: Arguments, command: 'scan' | 'hscan'): ScanOptions {
   const options: ScanOptions = { glob: everything, count: 1, hasValues: true };
+  // Only the last pattern counts, and compiling thousands would block other clients.
+  let pattern: string | undefined;
   for (let at = 0; at < words.length; at++) {
     const option = words[at]?.toLowerCase();
     if (option === 'novalues' && command === 'hscan') {
@@ -100,12 +102,13 @@ export function readScanOptions(words: Arguments, command: 'scan' | 'hscan'): Sc
     }
     const value = words[++at];
     if (value === undefined) throw syntaxError();
-    if (option === 'match') options.glob = new Glob(value);
+    if (option === 'match') pattern = value;
     else if (option === 'type' && command === 'scan') options.type = value.toLowerCase();
     else if (option === 'count') options.count = Number(readInteger(value));
     else throw syntaxError();
     if (options.count < 1) throw syntaxError();
   }
+  if (pattern !== undefined) options.glob = new Glob(pattern);
   return options;
 }
 

@@ -68,6 +68,20 @@ describe('Glob', () => {
     expect(new Glob(pattern).matches(text)).toBe(expected);
   });
 
+  it('matches() accepts the union of the ranges of a class, also if they overlap', () => {
+    const code = fc.constantFrom(0, 1, 97, 98, 99, 127, 128, 254, 255);
+    const all = [...Array(256).keys()];
+    const property = fc.property(fc.array(fc.tuple(code, code)), fc.boolean(), (ranges, isNegated) => {
+      const written = ranges.map((range) => range.map((each) => String.fromCharCode(each)).join('-')).join('');
+      const glob = new Glob(`[${isNegated ? '^' : ''}${written}]`);
+      const isListed = (each: number): boolean =>
+        ranges.some(([a, b]) => Math.min(a, b) <= each && each <= Math.max(a, b));
+      const accepted = all.filter((each) => glob.matches(String.fromCharCode(each)));
+      expect(accepted).toEqual(all.filter((each) => isListed(each) !== isNegated));
+    });
+    fc.assert(property);
+  });
+
   it('prefix ends before the first special character', () => {
     const prefixes = ['ab', 'a\\*b*c', 'a?b', 'a[b]c', '*a'].map((pattern) => new Glob(pattern).prefix);
     expect(prefixes).toEqual(['ab', 'a*b', 'a', 'a', '']);
@@ -77,6 +91,12 @@ describe('Glob', () => {
     const filtering = new Glob(`*${'0?'.repeat(500)}x*`).filter(['0'.repeat(200_000)], String);
     expect(await turnsOf(filtering)).toBeGreaterThan(10);
     expect(await filtering).toEqual([]);
+  });
+
+  it('filter() shares the steps of a turn among concurrent calls', async () => {
+    const glob = new Glob(`*${'0?'.repeat(500)}x*`);
+    const filtering = Array.from({ length: 16 }, () => glob.filter(['0'.repeat(40_000)], String));
+    expect(await turnsOf(Promise.all(filtering))).toBeGreaterThan(16);
   });
 });
 
@@ -93,6 +113,14 @@ describe('commands with a pattern', () => {
     let turns = 0;
     for (; !writes.some((reply) => reply.includes('0x\r\n$1\r\n2')); turns += 1) await new Promise(setImmediate);
     expect(turns).toBeGreaterThan(10);
+  });
+
+  it('HSCAN compiles only the last of several patterns', async () => {
+    const { run } = open();
+    await run('HSET hash a 1 b 2');
+    const replies = await run(bulk('HSCAN', 'hash', '0', 'MATCH', 'a'.repeat(2000), 'MATCH', 'b'));
+    expect(replies).toEqual(await run('HSCAN hash 0 MATCH b'));
+    expect(replies).toContain('b');
   });
 
   it('CONFIG GET refuses more patterns than it can match at once', async () => {

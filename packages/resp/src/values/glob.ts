@@ -20,6 +20,10 @@ const charactersPerSearch = 4096;
 /** The cost of beginning a search, as a number of characters. */
 const stepsPerSearch = 32;
 
+/** All filters share these steps, and resume one at a time. Otherwise a pipeline would take a full share for each of its scans. */
+let taken = 0;
+let lastTurn = Promise.resolve();
+
 export class Glob {
   /** Every match begins with this. */
   readonly prefix: string = '';
@@ -38,7 +42,6 @@ export class Glob {
     }
     this.#words = (pattern.length + 31) >> 5;
     this.#accepting = new Int32Array(256 * this.#words);
-    const negated = new Int32Array(this.#words);
     const segments: Segment[] = [];
     let position = 0;
     for (let at = 0; at < pattern.length; at++) {
@@ -47,19 +50,18 @@ export class Glob {
         segments.push({ from: segments.at(-1)?.to ?? 0, to: position });
         continue;
       }
-      // A question mark is a negated class without characters.
-      if (character === '?' || pattern.startsWith('[^', at)) setBit(negated, 0, position);
-      if (character === '[') at = this.#addClass(position, pattern, at + 1);
-      else if (character !== '?') {
+      if (character === '?') this.#invert(position, 0, 255);
+      else if (character === '[') at = this.#addClass(position, pattern, at + 1);
+      else {
         if (character === '\\' && at + 1 < pattern.length) at += 1;
-        setBit(this.#accepting, pattern.charCodeAt(at) * this.#words, position);
+        this.#invert(position, pattern.charCodeAt(at), pattern.charCodeAt(at));
         if (segments.length === 0 && this.prefix.length === position) this.prefix += pattern.charAt(at);
       }
       position += 1;
     }
-    for (let at = 0; at < this.#accepting.length; at++) {
-      this.#accepting[at] = (this.#accepting[at] ?? 0) ^ (negated[at % this.#words] ?? 0);
-    }
+    const [accepting, words] = [this.#accepting, this.#words];
+    for (let at = words; at < accepting.length; at++)
+      accepting[at] = (accepting[at] ?? 0) ^ (accepting[at - words] ?? 0);
     const rest = { from: segments.at(-1)?.to ?? 0, to: position };
     this.#first = segments[0] ?? rest;
     this.#middle = segments.slice(1).filter(({ from, to }) => from < to);
@@ -75,14 +77,13 @@ export class Glob {
   /** Returns the items whose text matches, and lets other clients run meanwhile. */
   async filter<Item>(items: readonly Item[], textOf: (item: Item) => string): Promise<Item[]> {
     const matching: Item[] = [];
-    let taken = 0;
     for (const item of items) {
       const steps = this.#match(textOf(item));
       let step = steps.next();
       for (; step.done !== true; step = steps.next()) {
         taken += step.value;
         if (taken < stepsPerTurn) continue;
-        await nextTurn();
+        await (lastTurn = lastTurn.then(() => nextTurn()));
         taken = 0;
       }
       if (step.value) matching.push(item);
@@ -141,22 +142,39 @@ export class Glob {
 
   /** Returns the index of the closing bracket. As in Redis, the end of the pattern also closes the class. */
   #addClass(position: number, pattern: string, start: number): number {
-    let at = pattern[start] === '^' ? start + 1 : start;
+    const isNegated = pattern[start] === '^';
+    if (isNegated) this.#invert(position, 0, 255);
+    const ranges: (readonly [number, number])[] = [];
+    let at = isNegated ? start + 1 : start;
     for (; at < pattern.length && pattern[at] !== ']'; at++) {
       const isEscaped = pattern[at] === '\\' && at + 1 < pattern.length;
       const one = pattern.charCodeAt(isEscaped ? ++at : at);
       if (!isEscaped && pattern[at + 1] === '-' && at + 2 < pattern.length) at += 2;
       const other = pattern.charCodeAt(at);
-      for (let code = Math.min(one, other); code <= Math.max(one, other); code++) {
-        setBit(this.#accepting, code * this.#words, position);
-      }
+      ranges.push(one <= other ? [one, other] : [other, one]);
+    }
+    // Ranges may overlap, and a character must be inverted only once.
+    let next = 0;
+    for (const [low, high] of ranges.sort((a, b) => a[0] - b[0])) {
+      if (high < next) continue;
+      this.#invert(position, Math.max(low, next), high);
+      next = high + 1;
     }
     return at;
+  }
+
+  /**
+   * Inverts whether the position accepts the characters from `low` to `high`. It marks only the two edges of the range, and the
+   * constructor fills all ranges in one pass. So a wide range costs no more than one character.
+   */
+  #invert(position: number, low: number, high: number): void {
+    flipBit(this.#accepting, low * this.#words, position);
+    if (high < 255) flipBit(this.#accepting, (high + 1) * this.#words, position);
   }
 }
 
 /** A shift uses only the lowest five bits of its distance. */
-function setBit(words: Int32Array, firstWord: number, bit: number): void {
+function flipBit(words: Int32Array, firstWord: number, bit: number): void {
   const at = firstWord + (bit >> 5);
-  words[at] = (words[at] ?? 0) | (1 << bit);
+  words[at] = (words[at] ?? 0) ^ (1 << bit);
 }
