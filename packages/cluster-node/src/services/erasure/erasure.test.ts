@@ -186,7 +186,7 @@ it('a directory of a removed node that was not handed back holds the pass, and s
   const id = first.node!.erasure.request();
   await untilHeld();
   expect(statusAt(first).heldBy).toMatchObject([
-    { member: 'node-3', message: expect.stringContaining('removed-1') as unknown },
+    { member: 'node-3', message: expect.stringContaining('removed-1 may have writes that are not merged') as unknown },
   ]);
   await third.disk.removeDirectory('removed-1');
   await untilServed(id);

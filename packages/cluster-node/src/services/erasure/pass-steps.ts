@@ -92,15 +92,15 @@ export class PassSteps {
     const others = names.filter(
       (name) => name.startsWith('removed-') && !known.some(({ folder }) => folder.endsWith(name)),
     );
-    const remove = (folder: string): Hold =>
-      blocked('removed-folder', `${folder} may hold deleted values: delete that directory`);
     const holds = known.map(({ folder, state, merged }) => {
       if (state === 'running')
         return waiting('removed-folder', `${folder} is being handed back, ${merged} keys so far`);
-      if (state === 'complete') return remove(folder);
+      if (state === 'complete')
+        return blocked('removed-folder', `${folder} may hold deleted values: delete that directory`);
       return blocked('removed-folder', `${folder} has writes that are not merged: see kv status, then delete it`);
     });
-    return [...holds, ...others.map(remove)];
+    const advice = 'may have writes that are not merged: save them with kv export-unmerged, then delete it';
+    return [...holds, ...others.map((name) => blocked('removed-folder', `${name} ${advice}`))];
   }
 
   /** A hint may hold a deleted value, or the only copy of a deletion. */
