@@ -31,6 +31,12 @@ import { ZstdCodec } from './zstd-codec.ts';
  */
 const zstdCodecs: Map<number | undefined, Codec> = new Map();
 
+/**
+ * A paced merge works in slices of this size. Even a thread of low priority keeps its core until its slice ends, and a
+ * request may wait for that core. A slice of 256 KiB takes milliseconds, which is longer than a read.
+ */
+const PACE_BYTES = 32 * 1024;
+
 function codecOf({ compression, level }: WorkerSettings): Codec {
   if (compression === 'none') return noCodec;
   const codec = zstdCodecs.get(level) ?? new ZstdCodec(level);
@@ -59,9 +65,8 @@ export function serveJobs(execute: (job: Job, ports: JobPorts) => Promise<JobRes
     try {
       const fileSystem = new NodeFileSystem(settings.directory, { blocking: true });
       const codec = codecOf(settings);
-      const { result, memory } = transferable(
-        await execute(job, { fileSystem, codec, control: { cancelled, progressed }, pace, pool }),
-      );
+      const ports = { fileSystem, codec, control: { cancelled, progressed }, pace, paceBytes: PACE_BYTES, pool };
+      const { result, memory } = transferable(await execute(job, ports));
       port.postMessage({ result } satisfies JobReply, memory);
     } catch (error) {
       port.postMessage({ error: packError(error) } satisfies JobReply);

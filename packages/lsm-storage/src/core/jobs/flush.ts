@@ -24,6 +24,8 @@ export interface JobPorts extends FilePorts {
   readonly pace: (bytes: number) => Promise<void>;
   /** Provides the read buffers of a flush. Without it, each buffer is newly allocated. */
   readonly pool?: SlabPool;
+  /** After this many bytes, a merge checks for cancellation, reports progress and calls `pace`. Default 256 KiB. */
+  readonly paceBytes?: number;
 }
 
 export async function flushLog(job: FlushJob, ports: JobPorts): Promise<AddedRun | undefined> {

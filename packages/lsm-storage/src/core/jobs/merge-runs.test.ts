@@ -47,12 +47,14 @@ class Bench {
   readonly codec: CountingCodec = new CountingCodec();
   readonly paced: number[] = [];
   cancelled = false;
+  paceBytes = 256 * 1024;
   #number = 1;
   readonly #values: Map<number, ValueFileDescription> = new Map();
 
   get ports(): JobPorts {
     const pace = async (done: number): Promise<void> => void this.paced.push(done);
-    return { fileSystem: this.disk, codec: this.codec, control: { cancelled: () => this.cancelled }, pace };
+    const control = { cancelled: () => this.cancelled };
+    return { fileSystem: this.disk, codec: this.codec, control, pace, paceBytes: this.paceBytes };
   }
 
   plan(): CompactionJob['plan'] {
@@ -271,5 +273,20 @@ describe('mergeRuns', () => {
     const told = bench.paced.reduce((sum, each) => sum + each, 0);
     expect(told).toBeGreaterThan(merged!.bytes);
     expect(told).toBeLessThanOrEqual(2 * merged!.bytes);
+  });
+
+  it('calls pace after each slice of paceBytes while it relocates values', async () => {
+    const bench = new Bench();
+    bench.paceBytes = 4096;
+    const noise = (n: number): string =>
+      Array.from({ length: 80 }, (_, i) => (Math.imul(80 * n + i, 2654435761) >>> 0).toString(36)).join('');
+    const run = await bench.run({ entries: Object.fromEntries(Array.from({ length: 60 }, (_, n) => [n, noise(n)])) });
+    await bench.merge(
+      [run],
+      {},
+      run.references.map(({ file }) => file),
+    );
+    expect(bench.paced.length).toBeGreaterThan(4);
+    expect(Math.max(...bench.paced)).toBeLessThan(2 * bench.paceBytes);
   });
 });

@@ -34,7 +34,7 @@ export async function mergeRuns(job: CompactionJob, ports: JobPorts): Promise<Jo
   }
 }
 
-/** After this many bytes, the merge checks for cancellation, reports progress and applies the rate limit. */
+/** The default of {@link JobPorts.paceBytes}. */
 const PACE_BYTES = 256 * 1024;
 
 interface RelocatedFile {
@@ -156,6 +156,7 @@ class RunMerge {
     to: Uint8Array | undefined,
     maxBytes: number,
   ): Promise<Uint8Array | undefined> {
+    const { paceBytes = PACE_BYTES } = this.#ports;
     for (let first = this.#first(); first >= 0; first = this.#first()) {
       const entry = (this.#inputs[first] as MergeInput).current as RunEntry;
       if (!endsAfter(to, entry.key)) break;
@@ -169,7 +170,7 @@ class RunMerge {
       if (this.#advancePast(entry.key, first)) await this.#supply();
       if (writer.full) await writer.drain();
       // Count the bytes read too, because dropped entries also take time.
-      if (this.#bytesRead + this.#bytesWritten + writer.bytes - this.#paced >= PACE_BYTES) await this.#pause(writer);
+      if (this.#bytesRead + this.#bytesWritten + writer.bytes - this.#paced >= paceBytes) await this.#pause(writer);
     }
     return to;
   }
