@@ -50,6 +50,31 @@ function refusal(code: string, text: string): object {
   return { name: 'EmbeddedError', code, message: expect.stringContaining(text) as string };
 }
 
+it('lets a program end during an erasure pass, and keeps its values', { tags: 'thorough' }, async () => {
+  const folder = join(data, 'node-1');
+  const program = startProgram(`
+    const [{ randomBytes }, { readdirSync }] = [await import('node:crypto'), await import('node:fs')];
+    const valueFiles = () => readdirSync(${JSON.stringify(folder)}).filter((name) => name.endsWith('.values'));
+    for (let n = 0; n < 400; n++) await kv.keyspace().set('k' + n, randomBytes(100_000).fill(n % 256, 0, 1));
+    for (let n = 0; n < 400; n += 10) await kv.keyspace().delete('k' + n);
+    const [old, now] = [valueFiles(), Date.now];
+    Date.now = () => now() + 25 * 86_400_000;
+    while (old.every((name) => valueFiles().includes(name))) await new Promise((go) => setTimeout(go, 20));
+    console.log(old.join());`);
+  const exited = once(program, 'exit');
+  const [old] = (await once(createInterface(program.stdout), 'line')) as [string];
+  expect(await exited).toEqual([0, null]);
+  // Each old file has a deleted value, so a complete pass leaves none of them.
+  expect(readdirSync(folder).filter((name) => old.split(',').includes(name))).not.toEqual([]);
+
+  await using kv = await openKv({ data });
+  await kv.erase();
+  expect(readdirSync(folder).filter((name) => old.split(',').includes(name))).toEqual([]);
+  for (let n = 0; n < 400; n++) {
+    expect((await kv.keyspace<Uint8Array>().get(`k${n}`))?.[0]).toBe(n % 10 === 0 ? undefined : n % 256);
+  }
+});
+
 it('keeps keyspaces and values from one opening to the next, also under fake timers', async () => {
   vi.useFakeTimers();
   for (const expected of [1, 2]) {

@@ -2,7 +2,7 @@
 import { realpathSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import type { ClusterNode } from '@kv/cluster-node';
-import { type FileLock, NodeFileSystem, openManifestFile } from '@kv/lsm-storage';
+import { type FileLock, NodeFileSystem, openManifestFile, WorkerJobs } from '@kv/lsm-storage';
 import { makeFolder, prepareDataFolder, readCluster, writeCluster } from '@kv/member-host';
 import { embeddedLockFile, inventCluster, markCreated, topologyOf, writeServedAddress } from '@kv/member-host/internal';
 import { diskPorts } from '@kv/member-host/disk';
@@ -67,8 +67,11 @@ async function openMember(folder: string, id: string, open: OpenMember): Promise
     if (listed === undefined) throw new EmbeddedError('DATA_DAMAGED', `${folder} no longer holds this store`);
     const path = join(folder, listed.name);
     makeFolder(path);
+    // A paced erasure may take hours, and a program that has not closed its store must still end.
+    const jobs = new WorkerJobs({ directory: path, compression: 'zstd', unrefErasure: true });
     // A server keeps the manifest on a thread that never ends. Here no thread may outlast `close`.
-    member = await open({ ...diskPorts(path), openManifest: async () => openManifestFile(path) }, !listed.created);
+    const ports = { ...diskPorts(path), jobs, openManifest: async () => openManifestFile(path) };
+    member = await open(ports, !listed.created);
     await removeBackupCheckpoints(path);
     if (!listed.created) markCreated(folder, id);
     // Servers that joined from other folders are not in `cluster.json`.

@@ -29,6 +29,8 @@ export interface JobRequest {
   readonly flag: Int32Array;
   /** Shared between the threads: the bytes read and the bytes written so far. */
   readonly progress: BigUint64Array;
+  /** True if the job must not keep the process alive. */
+  readonly isUnref?: boolean;
 }
 
 export const CANCELLED = 1;

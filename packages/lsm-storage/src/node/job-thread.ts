@@ -36,7 +36,9 @@ export class JobThread {
 
   /** Fails with `IO_ERROR` if the thread crashes. */
   async execute(request: JobRequest): Promise<JobResult> {
-    this.#worker.ref();
+    // A listener for messages keeps the process alive again, so a new thread needs the call of `unref` too.
+    if (request.isUnref === true) this.#worker.unref();
+    else this.#worker.ref();
     try {
       return await new Promise((resolve, reject) => {
         this.#underWay = { resolve, reject };

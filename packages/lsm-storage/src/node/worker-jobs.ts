@@ -14,6 +14,11 @@ import { workerEntry } from './package-files.ts';
 import { clearInterval, setInterval } from './system/timers.ts';
 
 export interface WorkerJobsOptions extends WorkerSettings {
+  /**
+   * True lets the process exit during an erasure, which the next pass resumes. A caller that awaits `erase` or `close`
+   * must then keep the process alive. Default false.
+   */
+  readonly unrefErasure?: boolean | undefined;
   /** Overrides the entry point of the threads, for tests. */
   readonly entry?: URL;
 }
@@ -28,6 +33,7 @@ const pools: Map<string, JobPool> = new Map();
 export class WorkerJobs implements Jobs {
   readonly #settings: WorkerSettings;
   readonly #pool: JobPool;
+  readonly #unrefErasure: boolean;
   /** Resolves when the last submitted job of each kind has ended. Never rejects. */
   readonly #last: Record<Job['kind'], Promise<unknown>> = { flush: Promise.resolve(), compaction: Promise.resolve() };
   #stopped = false;
@@ -36,7 +42,9 @@ export class WorkerJobs implements Jobs {
    * Starts no thread yet. Throws `IO_ERROR` if the worker code is missing, as in a bundle without this package beside
    * it.
    */
-  constructor({ directory, compression, level, lowPriority, entry = pathToFileURL(workerEntry()) }: WorkerJobsOptions) {
+  constructor(options: WorkerJobsOptions) {
+    const { directory, compression, level, lowPriority, entry = pathToFileURL(workerEntry()) } = options;
+    this.#unrefErasure = options.unrefErasure === true;
     this.#settings = { directory: resolve(directory), compression, level, lowPriority };
     this.#pool = pools.get(entry.href) ?? new JobPool(entry);
     pools.set(entry.href, this.#pool);
@@ -75,8 +83,11 @@ export class WorkerJobs implements Jobs {
       report();
       updateRate();
     }, POLL_MS);
+    const isUnref = this.#unrefErasure && control.isErasure === true;
+    if (isUnref) poll.unref();
+    const request = { job, flag, progress, settings: this.#settings, isUnref };
     try {
-      return await this.#pool.run({ job, flag, progress, settings: this.#settings }, cancellation.signal, here);
+      return await this.#pool.run(request, cancellation.signal, here);
     } finally {
       clearInterval(poll);
     }

@@ -462,7 +462,7 @@ export class Compactor {
     return this.runner.run(plan, {
       cancelled,
       betweenSteps,
-      ...(guest && { bytesPerSecond, progressed: guest.progressed }),
+      ...(guest && { bytesPerSecond, progressed: guest.progressed, isErasure: true }),
     });
   }
 

@@ -31,6 +31,7 @@ export interface PlanControl {
   cancelled(): boolean;
   /** May run other plans, on runs that are newer than all inputs of this one. */
   betweenSteps(): Promise<void>;
+  readonly isErasure?: boolean | undefined;
   /** A further limit of the rate. */
   readonly bytesPerSecond?: (() => number) | undefined;
   readonly progressed?: ((progress: CompactionProgress) => void) | undefined;
@@ -172,7 +173,8 @@ export class PlanRunner {
         );
         return rate === Infinity ? 0 : rate;
       };
-      const result = await jobs.run(job, { cancelled: () => control.cancelled(), progressed, bytesPerSecond });
+      const cancelled = (): boolean => control.cancelled();
+      const result = await jobs.run(job, { cancelled, progressed, bytesPerSecond, isErasure: control.isErasure });
       const added = result.added === undefined ? [] : [result.added, ...(result.further ?? [])];
       await dropped.add(result.droppedValueBytes ?? 0);
       pass.freedValueBytes += await this.#replace(step.removed, added);

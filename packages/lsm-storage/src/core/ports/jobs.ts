@@ -18,6 +18,8 @@ export interface JobControl {
   progressed?(progress: JobProgress): void;
   /** Polled during a compaction: its present rate limit, or 0 for none. It never exceeds the limit in the job. */
   bytesPerSecond?(): number;
+  /** True if the job is a step of an erasure. */
+  readonly isErasure?: boolean | undefined;
 }
 
 export interface Jobs {
