@@ -279,13 +279,14 @@ describe('mergeRuns', () => {
     const bench = new Bench();
     bench.paceBytes = 4096;
     const noise = (n: number): string =>
-      Array.from({ length: 80 }, (_, i) => (Math.imul(80 * n + i, 2654435761) >>> 0).toString(36)).join('');
+      Array.from({ length: 200 }, (_, i) => (Math.imul(200 * n + i, 2654435761) >>> 0).toString(36)).join('');
     const run = await bench.run({ entries: Object.fromEntries(Array.from({ length: 60 }, (_, n) => [n, noise(n)])) });
     await bench.merge(
       [run],
       {},
       run.references.map(({ file }) => file),
     );
+    expect(run.references).toHaveLength(1);
     expect(bench.paced.length).toBeGreaterThan(4);
     expect(Math.max(...bench.paced)).toBeLessThan(2 * bench.paceBytes);
   });
