@@ -24,6 +24,8 @@ beforeEach(async () => {
   cluster = await TestCluster.start({ turn: setImmediate, defaultKeyspace: { mode: 'strong' }, strategies });
   [first, second] = cluster.placesOf('key').owners as [TestMember, TestMember];
   await cluster.elapse(100);
+  // The second value makes each log preallocate its space, which also counts as logged bytes.
+  await put(first, 'z');
   await put(first, 'a');
   await cluster.elapse(100);
 });
