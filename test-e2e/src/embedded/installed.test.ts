@@ -121,6 +121,16 @@ it('the command says who has the folder, and works beside an application that se
   await kv('backup', 'verify', '--from', 'backups');
 });
 
+it('serve() works in a CommonJS application', { timeout }, async () => {
+  const home = await packed.unpack('required');
+  const program = `require('kv/embedded').openKv({ data: '.data', timeoutMs: 60_000 }).then(async (kv) => {
+    const { dashboard } = await kv.serve({ port: 0 });
+    console.log((await fetch(dashboard)).status);
+    await kv.close();
+  });`;
+  expect((await run(process.execPath, ['--eval', program], { cwd: home })).stdout).toBe('200\n');
+});
+
 // Next.js is a large download, and takes a minute to compile.
 if (isSoak) {
   it('Next.js shares a folder between pages, routes and reloads', { timeout: 900_000 }, async () => {

@@ -210,7 +210,7 @@ async function sendJoin(
   const answer = await requestJson(at, {
     method: 'PUT',
     path: `/v1/cluster/members/${id}`,
-    headers: releaseHeaders,
+    headers: releaseHeaders(),
     body,
     tls,
   });

@@ -5,8 +5,13 @@ import { oldestRelease } from '@kv/wire/internal';
 import { z } from 'zod';
 import { readRelease } from '../system/release.ts';
 
-/** A server names its release in these headers when it asks to join or to bootstrap. */
-export const releaseHeaders: Readonly<Record<string, string>> = { 'user-agent': `kv-node/${readRelease()}` };
+/**
+ * A server names its release in these headers when it asks to join or to bootstrap. They are no constant, because the embedded store
+ * loads this module too, and cannot read the node's package.json.
+ */
+export function releaseHeaders(): Record<string, string> {
+  return { 'user-agent': `kv-node/${readRelease()}` };
+}
 
 /** The answer of this route has the version of each running node. */
 export const versionsPath = '/v1/cluster/activity';

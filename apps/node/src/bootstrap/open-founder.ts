@@ -42,7 +42,7 @@ async function askFounder(address: string, clusterId: string, tls?: SecureContex
   const { status, body } = await requestJson(address, {
     method: 'GET',
     path: foundingPath,
-    headers: releaseHeaders,
+    headers: releaseHeaders(),
     tls,
     timeoutMs: answerWithinMs,
   });
