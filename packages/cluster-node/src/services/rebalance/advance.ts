@@ -6,6 +6,7 @@ import type { MoveReport, MoveStep, MovingRange, TopologyState } from '@kv/wire'
 import { vacant } from '@kv/wire/internal';
 import type { Range } from '../../base/range.ts';
 import { rackOf } from '../../cluster/topology/failure-domains.ts';
+import { machinesOf } from '../../cluster/topology/machines.ts';
 import { areEnough, localSourcesFor } from '../../cluster/topology/needed-owners.ts';
 import { finishResizing } from '../../cluster/topology/next-ring.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
@@ -39,6 +40,7 @@ export function advance(topology: PlacedTopology, facts: MoveFacts): TopologySta
   const indexes = new Map(members.map(({ id }, index) => [id, index]));
   const idOf = (member: number): string => members[member]?.id ?? '';
   const racks = members.map(rackOf);
+  const machines = members.map(machinesOf(state));
   const busy = new Map<number, number>();
   const count = ({ from = vacant, to = vacant }: Partial<MoveStep> = {}): void => {
     for (const member of [from, to]) busy.set(member, (busy.get(member) ?? 0) + 1);
@@ -76,6 +78,7 @@ export function advance(topology: PlacedTopology, facts: MoveFacts): TopologySta
       hasDone: hasDoneIn(range),
       areTogether: (one, other) => members[one]?.dataCentre === members[other]?.dataCentre,
       shareRack: (one, other) => racks[one] === racks[other],
+      shareMachine: (one, other) => machines[one] === machines[other],
       hasLocalSources: (receiver, answers) =>
         areEnough(localSourcesFor(idOf(receiver), { topology, keyspace, partition }), (owner) =>
           answers(indexes.get(owner) ?? vacant),

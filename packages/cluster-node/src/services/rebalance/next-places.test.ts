@@ -36,6 +36,18 @@ describe('a lost copy', () => {
     expect(nextPlaces(copying, situation([]))).toMatchObject({ owners: [0, 1, 2], step: { phase: 'handing-over' } });
   });
 
+  it('is never restored on the machine of another owner', () => {
+    // Member 2 is to relieve member 3, which runs on the same machine.
+    const together = (one: number, other: number) => one + other === 5;
+    const shared = { shareRack: together, shareMachine: together };
+    const places: Places = { owners: [vacant, 1, 3] };
+    expect(nextPlaces(places, { ...situation([0]), ...shared })).toBe(places);
+    expect(nextPlaces(places, { ...situation([]), ...shared })).toMatchObject({ step: { kind: 'fill', to: 0 } });
+    expect(nextPlaces(places, { ...situation([0]), shareRack: together })).toMatchObject({ step: { to: 2 } });
+    const withFewerReplicas = { ...situation([]), ...shared, goal: [1, 2] };
+    expect(nextPlaces(places, withFewerReplicas)).toMatchObject({ owners: [1, 3], step: { kind: 'drop' } });
+  });
+
   it('waits while they are away, so that its receiver can restore others', () => {
     expect(nextPlaces(lost, situation([1]))).toBe(lost);
     expect(nextPlaces(copying, situation([1]))).toEqual(lost);

@@ -33,6 +33,8 @@ export interface Situation {
   readonly areTogether?: (one: number, other: number) => boolean;
   /** True if both members are in the same rack. Default: no two are. */
   readonly shareRack?: (one: number, other: number) => boolean;
+  /** True if both members run on one machine of a cluster that keeps its machines apart. Default: no two do. */
+  readonly shareMachine?: (one: number, other: number) => boolean;
   /** True if the owners that answer can give the receiver each write at `local-quorum`. Default: true. */
   readonly hasLocalSources?: (receiver: number, answers: (member: number) => boolean) => boolean;
 }
@@ -81,6 +83,8 @@ function beginStep(places: Places, situation: Situation): Places {
   const spare = owners.filter((member) => member !== vacant && !goal.includes(member));
   // A receiver takes the place of the owner in its own rack. With any other place, this rack would have two copies meanwhile.
   const rackMatesOf = (receiver: number): number[] => spare.filter((member) => shareRack(member, receiver));
+  // Two copies on one machine would form a quorum that one failure destroys, so such a receiver fills no place.
+  const isBeside = (receiver: number): boolean => spare.some((member) => situation.shareMachine?.(member, receiver));
   const begin = (step: Pick<MoveStep, 'kind' | 'from' | 'to'>): Places => ({
     owners,
     step: { ...step, phase: 'copying', since: epoch },
@@ -89,14 +93,17 @@ function beginStep(places: Places, situation: Situation): Places {
     const canBegin = (receiver: number): boolean =>
       hasSources(receiver, owners, situation, (member) => !isAway(member));
     const isApart = (receiver: number): boolean => rackMatesOf(receiver).length === 0;
-    const able = missing.filter(canBegin);
+    const able = missing.filter((receiver) => canBegin(receiver) && !isBeside(receiver));
     // A receiver in another rack may only be busy with other ranges. Then this range waits for it.
     const isComing = (receiver: number): boolean =>
       !owners.includes(receiver) && !isAway(receiver) && situation.lacksRoom?.(receiver) !== true && canBegin(receiver);
     const to = able.find(isApart) ?? (goal.filter(isApart).some(isComing) ? undefined : able[0]);
     return to === undefined ? places : begin({ kind: 'fill', to });
   };
-  if (missing.length > 0 && owners.includes(vacant)) return fill();
+  if (missing.length > 0 && owners.includes(vacant)) {
+    const canBeFilled = goal.some((member) => !owners.includes(member) && !isBeside(member));
+    return canBeFilled || owners.length <= goal.length ? fill() : beginDrop(places, situation);
+  }
   for (const receiver of missing) {
     // A write may have been acknowledged within one data centre, and exist only there. So a sender in the same one is
     // preferred.
