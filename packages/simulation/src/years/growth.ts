@@ -34,6 +34,12 @@ const namedBounds: readonly { readonly figure: RegExp; readonly max: number; rea
     max: 16,
     of: 'the partitions or keyspaces of a topology',
   },
+  // A node also holds a few earlier topologies, which may have moves. Their other figures show if their number grows.
+  {
+    figure: /RingTopology\.(state (moving|owners)|#placed( owners)?)$/,
+    max: 32,
+    of: 'the ranges of a topology that can move',
+  },
   { figure: /JournalTail\.#entries$/, max: cacheBytes / 32 / 240, of: 'the last entries of a journal' },
   {
     figure: /: (History|SlowRequests|Window)\.|#ownReport\b/,
