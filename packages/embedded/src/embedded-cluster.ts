@@ -26,7 +26,7 @@ const silentLog = { info: () => undefined, warn: () => undefined, error: () => u
 
 /** The options of `openKv` that belong to the store. Of the openers of one folder, the first one sets them. */
 export interface StoreSettings {
-  /** Of each member, in MiB. */
+  /** The memory budget of each member, in MiB. */
   readonly memoryBudget: number;
   readonly eraseWithinMs?: number | undefined;
 }

@@ -1,4 +1,4 @@
-/** What `kv invite` does before it puts a node beside another one. Only the running cluster knows which nodes have left. */
+/** Prepares `kv invite` to put a node beside another one. Only the running cluster knows which nodes have left. */
 import { askNode } from '@kv/admin-client';
 import type { MemberConfig } from '@kv/cluster-node';
 import type { StatusView } from '@kv/node/formats';

@@ -2,7 +2,7 @@
 
 export interface Usage {
   keys: number;
-  /** Of the values, before compression. */
+  /** The size of the values before compression. */
   bytes: number;
 }
 

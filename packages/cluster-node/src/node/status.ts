@@ -51,7 +51,7 @@ export interface NodeStatus {
   /** The pairs of running members that cannot talk, in the order of their names. Absent if there are none. */
   readonly brokenLinks?: readonly BrokenLinkStatus[];
   readonly canLose: CanLose;
-  /** The servers that have cores for more members. Absent if there are none. */
+  /** The servers that have cores for more members. Absent if no server has such cores. */
   readonly idleCores?: IdleCores[];
   /** In the order of their names. Absent if the cluster has fewer than two. */
   readonly dataCentres?: readonly DataCentreStatus[];

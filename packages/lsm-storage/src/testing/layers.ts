@@ -37,7 +37,7 @@ function lowerLayer(): Layer {
   return new Map(KEYS.map((key) => [key, valueOf(key, 'lower')]));
 }
 
-/** Of every five keys, the middle layer replaces three, deletes one and leaves one alone. */
+/** The middle layer replaces three of every five keys, deletes one and leaves one alone. */
 function middleLayer(): Layer {
   const middle = new Map<string, string | undefined>();
   for (const [i, key] of KEYS.slice(0, 60).entries()) {

@@ -191,7 +191,7 @@ export interface StoredCopy {
   readonly deadline?: number | undefined;
   /** True if its disk was damaged. The copy may be out of date, but equal versions must still have equal bytes. */
   readonly damaged?: boolean;
-  /** Of a sibling set: the size of its context, and the lowest counter of an entry that no sibling or remembered write needs. */
+  /** The size of a sibling set's context, and the lowest counter of an entry that no sibling or remembered write needs. */
   readonly context?: { readonly entries: number; readonly oldestSpareMs: number };
 }
 

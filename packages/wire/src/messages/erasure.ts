@@ -71,7 +71,7 @@ export interface ErasurePoll {
   readonly pass?: ErasurePass | undefined;
   /** False while the member must let other members rewrite their files first. */
   readonly mayRewrite: boolean;
-  /** Of all members, in the previous poll. */
+  /** The progress of all members in the previous poll. */
   readonly progress: ErasureProgress;
   readonly completed?: CompletedErasure | undefined;
 }

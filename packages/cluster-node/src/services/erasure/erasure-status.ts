@@ -1,4 +1,4 @@
-/** What a member reports about the erasure of deleted values. */
+/** A member's report on the erasure of deleted values. */
 import type { ErasureStep } from '@kv/wire/internal';
 
 export interface ErasureWait {

@@ -331,7 +331,7 @@ export class Erasure implements Service {
   }
 }
 
-/** Of two passes with the same id, a member stays with the one that it has heard of first. */
+/** If two passes have the same id, a member keeps the pass that it heard of first. */
 function isAfter(pass: ErasurePass, other: ErasurePass): boolean {
   if (pass.id !== other.id) return pass.id > other.id;
   return pass.leader === other.leader && erasureSteps.indexOf(pass.step) > erasureSteps.indexOf(other.step);
