@@ -1,6 +1,6 @@
-import type { LookupAddress } from 'node:dns';
-import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
-import { DnsCache } from './dns-cache.ts';
+import dns, { type LookupAddress, type LookupOptions } from 'node:dns';
+import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
+import { DnsCache, dnsCache } from './dns-cache.ts';
 
 interface Question {
   readonly host: string;
@@ -185,4 +185,13 @@ it('DnsCache runs four lookups at a time, in order, and a queued lookup does not
     await pass(0);
   }
   expect(questions.map(({ host }) => host)).toEqual([...hosts, 'kv-1']);
+});
+
+it('dnsCache finds the IPv4 address of localhost on a machine that has only IPv6', async () => {
+  const loopback = [{ address: '127.0.0.1', family: 4 }];
+  const lookup = (_host: string, { hints = 0 }: LookupOptions, found: (...result: unknown[]) => void): void =>
+    (hints & dns.ADDRCONFIG) === 0 ? found(null, loopback) : found(new Error('no IPv6 address'));
+  const spy = vi.spyOn(dns, 'lookup').mockImplementation(lookup as never);
+  onTestFinished(() => spy.mockRestore());
+  expect(await dnsCache.resolve('only-ipv6.localhost')).toEqual(loopback);
 });

@@ -134,8 +134,8 @@ export class DnsCache {
 export const dnsCache: DnsCache = new DnsCache({
   lookup: (host) =>
     new Promise((resolve, reject) => {
-      // These are the hints with which `net.connect` looks up a name.
-      const hints = process.platform === 'win32' ? 0 : dns.ADDRCONFIG;
+      // `net.connect` uses the hint ADDRCONFIG too. That hint ignores loopback, so it hides 127.0.0.1 on a machine that has only IPv6.
+      const hints = process.platform === 'win32' || /(^|\.)localhost\.?$/i.test(host) ? 0 : dns.ADDRCONFIG;
       dns.lookup(host, { all: true, hints }, (error, addresses) => (error ? reject(error) : resolve(addresses)));
     }),
   monotonicMs,
