@@ -52,7 +52,7 @@ describe('the error of connect() gives advice on a TLS failure', () => {
     [
       'to one that has expired',
       async () => failure(`kvs://${await listen(await certify(authority, member, [], validFor(-0.5)))}`, { ca }),
-      'its certificate has expired: give it a new one',
+      'its certificate has expired: give the node a new certificate',
     ],
     [
       'to one that is not valid yet',
@@ -65,7 +65,7 @@ describe('the error of connect() gives advice on a TLS failure', () => {
     [
       'with the key of another certificate',
       async () => failure(`kvs://${await listen(node)}`, { ca, certificate: client.certificate, key: node.key }),
-      'tls.key is the key of another certificate than tls.certificate',
+      'tls.key does not match tls.certificate',
     ],
   ])('%s', async (_how, connecting, expected) => {
     const message = await connecting();

@@ -201,7 +201,9 @@ describe('the SDK', () => {
     await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
     const address = server.address();
     const other = typeof address === 'object' ? address?.port : 0;
-    await expect(connect(`kv://127.0.0.1:${other}`)).rejects.toThrow(/answered 200, not a connection of frames/);
+    await expect(connect(`kv://127.0.0.1:${other}`)).rejects.toThrow(
+      /answered 200, and did not upgrade to the binary protocol/,
+    );
     server.closeAllConnections();
     await new Promise((resolve) => server.close(resolve));
   });

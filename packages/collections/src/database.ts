@@ -86,7 +86,10 @@ export async function openDatabase<Parts extends Declaration>(
   if (onError !== undefined) checkType('onError', onError, 'function');
   if (ports !== undefined) checkPorts(ports);
   if (typeof (kv as Partial<KvClient> | undefined)?.keyspace !== 'function') {
-    throw new CollectionError('INVALID_ARGUMENT', 'the first argument is a client: await connect() or openKv() first');
+    throw new CollectionError(
+      'INVALID_ARGUMENT',
+      'the first argument must be a client: await connect() or openKv() first',
+    );
   }
   checkType("the database's name", name, 'string');
   checkType('the declaration', declaration, 'object', 'INVALID_DECLARATION');

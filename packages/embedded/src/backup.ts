@@ -20,8 +20,9 @@ export async function backUp(cluster: EmbeddedCluster, folder: string, to: strin
   const target = await resolveLinks(resolve(to));
   const partial = `${target}.partial-${randomUUID()}`;
   try {
-    if (relative(folder, target).split(sep)[0] !== '..') throw new Error('it is inside the directory of the store');
-    if ((await namesIn(target)).length > 0) throw new Error('it is not empty: choose a new directory');
+    if (relative(folder, target).split(sep)[0] !== '..')
+      throw new Error('the target is inside the directory of the store');
+    if ((await namesIn(target)).length > 0) throw new Error('the target is not empty: choose a new directory');
     await cluster.whileRunning(async (member, { name }) => {
       await copyStorage(member, join(folder, name), join(partial, name));
       await copyFiles(folder, partial, ['cluster.json']);

@@ -22,7 +22,7 @@ const codes: Readonly<Record<string, EmbeddedErrorCode>> = {
   STORAGE_MISSING: 'DATA_DAMAGED',
 };
 
-const remedyForSharing = 'To share the data, call kv.serve() there or run kv start, and use connect';
+const remedyForSharing = 'To share the data, call kv.serve() in that process or run kv start, and use connect';
 const remedyForNext =
   'Next.js loads modules in several processes: call openKv at the first request, and not at the top of a module. ' +
   `For next build, set experimental: { cpus: 1 }. ${remedyForSharing}`;

@@ -29,7 +29,7 @@ export async function loadFolderHost(): Promise<typeof FolderHost> {
   if (loaded?.hostVersion === hostVersion) return loaded;
   throw new EmbeddedError(
     'BUNDLED',
-    'a store in a directory cannot be part of a bundle: install the tarball of kv (or @kv/embedded) beside the bundle, and leave it out of that ' +
+    'a store in a directory cannot be part of a bundle: install the tarball of kv (or @kv/embedded) beside the bundle, and mark it as external ' +
       "(esbuild: --external:kv; Vite: ssr: { external: ['kv'] }; Next.js: serverExternalPackages: ['kv'])",
   );
 }

@@ -53,7 +53,7 @@ export class Loopback {
     const cluster = this.#cluster;
     const config = cluster.members[0] as MemberConfig;
     if (await cluster.whileRunning(async ({ access }) => access.entries.length > 0)) {
-      throw new Error('it has tokens, and serve would ask nobody for one: use kv start');
+      throw new Error('the store has access tokens, which serve() does not check: use kv start');
     }
     const { serveOnLoopback } = await import('@kv/node/loopback');
     const data = join(this.#folder, config.name);

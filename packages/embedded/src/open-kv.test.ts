@@ -163,9 +163,9 @@ describe('stopped nodes', () => {
 });
 
 it.each([
-  ['./data', "openKv takes an object such as { data: './data' }, got './data'"],
+  ['./data', "the options of openKv must be an object such as { data: './data' }, got './data'"],
   [null, 'got null'],
-  [new URL('file:///data'), 'openKv takes an object'],
+  [new URL('file:///data'), 'the options of openKv must be an object'],
   [
     { dir: './data' },
     'openKv has no option dir: its options are data, nodes, memoryBudget, timeoutMs, eraseWithinMs, tracer',

@@ -28,7 +28,9 @@ const minEraseWithinMs = 10_000;
 export function checkOptions(options: OpenKvOptions): void {
   // A string, URL or array here is meant as a folder. Without this check the store would silently be in memory.
   if (Object.prototype.toString.call(options) !== '[object Object]') {
-    throw invalid(`openKv takes an object such as { data: './data' }, got ${inspect(options, { depth: -1 })}`);
+    throw invalid(
+      `the options of openKv must be an object such as { data: './data' }, got ${inspect(options, { depth: -1 })}`,
+    );
   }
   const unknown = Object.keys(options).find((name) => !names.includes(name));
   if (unknown !== undefined) throw invalid(`openKv has no option ${unknown}: its options are ${names.join(', ')}`);

@@ -57,9 +57,9 @@ it('fromEnv reads no PEM files for an unencrypted URL', () => {
 
 it.each([
   [{}, 'KV_URL is not set'],
-  [{ KV_URL: 'http://a' }, 'a cluster is named like'],
-  [{ KV_URL: 'kvs://a', KV_TOKEN_FILE: '/nowhere' }, 'KV_TOKEN_FILE names the file /nowhere, which is not there'],
-  [{ KV_URL: 'kvs://a', KV_CA: '/nowhere/ca.pem' }, 'KV_CA names the file /nowhere/ca.pem, which is not there'],
+  [{ KV_URL: 'http://a' }, 'the target must look like'],
+  [{ KV_URL: 'kvs://a', KV_TOKEN_FILE: '/nowhere' }, 'KV_TOKEN_FILE names the file /nowhere, which does not exist'],
+  [{ KV_URL: 'kvs://a', KV_CA: '/nowhere/ca.pem' }, 'KV_CA names the file /nowhere/ca.pem, which does not exist'],
   [{ KV_URL: 'kvs://a', KV_CLIENT_KEY: file('empty.pem', '') }, 'KV_CLIENT_KEY names the file'],
 ])('fromEnv explains the error in %j', (environment, message) => {
   expect(() => fromEnv(environment)).toThrow(message);

@@ -36,7 +36,9 @@ function readNamed(variable: string, environment: Readonly<Record<string, string
   if (!path) return undefined;
   const text = readText(variable, path);
   if (text.includes('-----BEGIN ')) return text;
-  throw invalid(`${variable} names the file ${path}, which is no PEM file: it has no line that begins with -----BEGIN`);
+  throw invalid(
+    `${variable} names the file ${path}, which is not a PEM file: it has no line that begins with -----BEGIN`,
+  );
 }
 
 function readText(variable: string, path: string): string {
@@ -50,7 +52,8 @@ function readBytes(variable: string, path: string): Uint8Array {
   try {
     return readFileSync(path);
   } catch (cause) {
-    const reason = (cause as NodeJS.ErrnoException).code === 'ENOENT' ? 'which is not there' : (cause as Error).message;
+    const reason =
+      (cause as NodeJS.ErrnoException).code === 'ENOENT' ? 'which does not exist' : (cause as Error).message;
     throw invalid(`${variable} names the file ${path}, ${reason}`, cause);
   }
 }

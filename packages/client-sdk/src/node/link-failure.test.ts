@@ -28,7 +28,7 @@ it('describeAnswer explains that 503 means a node is starting or stopping', () =
 });
 
 it('describeAnswer suggests kvs:// for a 400 on an unencrypted connection', () => {
-  const plain = 'answered 400, not a connection of frames';
+  const plain = 'answered 400, and did not upgrade to the binary protocol';
   expect([describeAnswer(400, false), describeAnswer(400, true)]).toEqual([
     `${plain}: if it speaks TLS, write kvs://`,
     plain,

@@ -26,7 +26,7 @@ export function describeFailure(error: Failure): string {
     return "its certificate is signed by a CA that is not trusted here: pass the cluster's ca.pem as tls.ca, or name it in KV_CA";
   }
   if (/wrong version number|packet length too long/.test(message)) {
-    return 'it does not speak TLS: write kv://, or start it with a certificate';
+    return 'it does not speak TLS: write kv://, or start the node with a certificate';
   }
   switch (code) {
     case 'ECONNREFUSED':
@@ -38,13 +38,13 @@ export function describeFailure(error: Failure): string {
     case 'EAI_AGAIN':
       return 'DNS does not answer: check the name servers of this machine';
     case 'ERR_TLS_CERT_ALTNAME_INVALID':
-      return `its certificate is not for this address, but for ${namesIn(error)}: use one of these, or give it a certificate for this one too`;
+      return `its certificate is not for this address, but for ${namesIn(error)}: use one of these names, or add this address to the node's certificate`;
     case 'CERT_HAS_EXPIRED':
-      return 'its certificate has expired: give it a new one';
+      return 'its certificate has expired: give the node a new certificate';
     case 'CERT_NOT_YET_VALID':
       return 'its certificate is not valid yet: is the clock of this machine right?';
     case 'ERR_OSSL_X509_KEY_VALUES_MISMATCH':
-      return 'nothing was sent: tls.key is the key of another certificate than tls.certificate';
+      return 'nothing was sent: tls.key does not match tls.certificate';
     default:
       return error.reason ?? message;
   }
@@ -59,7 +59,7 @@ export function describeHangUp(isEncrypted: boolean): string {
 export function describeAnswer(status: number | undefined, isEncrypted: boolean): string {
   if (status === 503) return 'answered 503: it is starting or stopping';
   const hint = status === 400 && !isEncrypted ? ': if it speaks TLS, write kvs://' : '';
-  return `answered ${status}, not a connection of frames${hint}`;
+  return `answered ${status}, and did not upgrade to the binary protocol${hint}`;
 }
 
 /** Returns the host names and addresses of a certificate. Its other names identify the holder. */

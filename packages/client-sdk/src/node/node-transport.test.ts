@@ -59,15 +59,15 @@ it('a closed link destroys its socket if the node keeps it open, so that the pro
 it.each([
   ['in pieces', [accepted.slice(0, 3), accepted.slice(3, -1), '\nframes'], 'frames'],
   ['after an interim answer', ['HTTP/1.1 103 Early Hints\r\n\r\nHT', `${accepted.slice(2)}frames`], 'frames'],
-  ['without a status', ['HTTP/1.1 fine\r\n\r\n'], 'it does not answer as a node does: is this its port?'],
+  ['without a status', ['HTTP/1.1 fine\r\n\r\n'], 'the answer is not from a kv node: is the port right?'],
   [
     'with interim answers only',
     ['HTTP/1.1 100 Continue\r\n\r\n'.repeat(1000)],
-    'it does not answer as a node does: is this its port?',
+    'the answer is not from a kv node: is the port right?',
   ],
   ['with an error', ['HTTP/1.1 503 Service Unavailable\r\n\r\n'], 'answered 503: it is starting or stopping'],
-  ['in another protocol', ['-ERR\r\n'], 'it does not answer as a node does: is this its port?'],
-  ['without end', [`HTTP/1.1 101 ${'a'.repeat(20_000)}`], 'it does not answer as a node does: is this its port?'],
+  ['in another protocol', ['-ERR\r\n'], 'the answer is not from a kv node: is the port right?'],
+  ['without end', [`HTTP/1.1 101 ${'a'.repeat(20_000)}`], 'the answer is not from a kv node: is the port right?'],
   ['nothing', [], 'it hung up: if it speaks TLS, write kvs://'],
 ])('a link handles a server that answers %s', async (_, pieces, expected) => {
   const answer = async (socket: Socket) => {

@@ -116,7 +116,7 @@ class NodeLink implements Link {
     const head = (this.#head = Buffer.concat([this.#head, chunk]));
     const answer = answerIn(head);
     if (answer === 'incomplete') return;
-    if (answer === 'malformed') return this.#lose('it does not answer as a node does: is this its port?');
+    if (answer === 'malformed') return this.#lose('the answer is not from a kv node: is the port right?');
     if (answer.status !== 101) return this.#lose(describeAnswer(answer.status, this.#isEncrypted));
     this.#outbox = new Outbox(socket, setImmediate, framePool);
     socket.setNoDelay(true).setKeepAlive(true, keepAliveMs);

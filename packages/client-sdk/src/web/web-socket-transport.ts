@@ -49,7 +49,7 @@ class WebSocketLink implements Link {
     this.#state = 'dialling';
     try {
       if (typeof WebSocket === 'undefined')
-        throw new Error('this runtime has none; use Node 22 or later, or write kv://');
+        throw new Error('this runtime has no WebSocket; use Node 22 or later, or write kv://');
       this.#socket = new WebSocket(url + webSocketPath);
     } catch (error) {
       // A page that came over HTTPS may not use `ws://`, for example.
@@ -64,7 +64,7 @@ class WebSocketLink implements Link {
     });
     socket.addEventListener('message', ({ data }: MessageEvent<ArrayBuffer | string>) => {
       if (this.#state !== 'open') return;
-      if (typeof data === 'string') this.#lose('it sent text, so it is no node');
+      if (typeof data === 'string') this.#lose('the server sent text, so it is not a node');
       else this.#handlers.received(new Uint8Array(data));
     });
     // Some runtimes report no `close` after an `error`.

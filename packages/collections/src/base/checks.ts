@@ -6,7 +6,7 @@ export function checkOptions(options: object, names: readonly string[]): void {
   checkOptionsType(options);
   const unknown = Object.keys(options).find((name) => !names.includes(name));
   if (unknown === undefined) return;
-  throw new CollectionError('INVALID_ARGUMENT', `there is no option ${unknown}: there is ${names.join(', ')}`);
+  throw new CollectionError('INVALID_ARGUMENT', `there is no option ${unknown}: the options are ${names.join(', ')}`);
 }
 
 /** A value without keys counts as no options: `jobs.map(enqueue)` passes a number, and `isLate && { delayMs }` may be false. */
@@ -30,7 +30,7 @@ export function checkInteger(name: string, given: number, min: number = -Infinit
   if (Number.isSafeInteger(given) && given >= min && given <= max) return;
   const range = `${min > -Infinity ? ` from ${min}` : ''}${max < Infinity ? ` to ${max}` : ''}`;
   const found = typeof given === 'number' ? given : typeof given;
-  throw new CollectionError('INVALID_ARGUMENT', `${name} is a whole number${range}, got ${found}`);
+  throw new CollectionError('INVALID_ARGUMENT', `${name} must be a whole number${range}, got ${found}`);
 }
 
 export function isId(id: unknown): id is string {
@@ -39,13 +39,16 @@ export function isId(id: unknown): id is string {
 
 export function checkId(id: unknown, name = 'an id'): asserts id is string {
   if (isId(id)) return;
-  throw new CollectionError('INVALID_ARGUMENT', `${name} is text, got ${id === '' ? 'an empty one' : typeof id}`);
+  throw new CollectionError(
+    'INVALID_ARGUMENT',
+    `${name} must be a non-empty string, got ${id === '' ? 'an empty string' : typeof id}`,
+  );
 }
 
 /** A declared name becomes a part of keys, and a property beside the `methods`. */
 export function checkName(name: string, methods: readonly string[]): void {
   if (!/^[A-Za-z]\w{0,63}$/.test(name)) {
-    const rule = 'a name has up to 64 letters, digits and _, and begins with a letter';
+    const rule = 'a name must have at most 64 letters, digits and _, and begin with a letter';
     throw new CollectionError('INVALID_DECLARATION', `${rule}, got ${quote(name)}`);
   }
   if (methods.includes(name) || name === 'then' || name in Object.prototype) {

@@ -64,7 +64,7 @@ export function messageOf(error: unknown): string {
     const { message } = Object(error) as { message?: unknown };
     return typeof message === 'string' ? message : String(error);
   } catch {
-    return 'a value that has no text';
+    return 'a thrown value that cannot be converted to a string';
   }
 }
 

@@ -12,7 +12,10 @@ interface Names {
 /** @throws CollectionError INVALID_DECLARATION */
 export function checkSchema(schema: StandardSchema | undefined): void {
   if (typeof schema?.['~standard']?.validate === 'function') return;
-  throw new CollectionError('INVALID_DECLARATION', 'the first argument is a Standard Schema, such as one of zod');
+  throw new CollectionError(
+    'INVALID_DECLARATION',
+    'the first argument must be a Standard Schema, such as a zod schema',
+  );
 }
 
 /**

@@ -41,7 +41,7 @@ export function encodeValue(value: unknown, index: string): string {
   const found = typeof value === 'number' ? 'NaN' : value instanceof Date ? 'an invalid date' : typeof value;
   throw new CollectionError(
     'INVALID_ARGUMENT',
-    `${index} takes text, numbers, BigInts, booleans and dates, got ${found}`,
+    `a value in ${index} must be text, a number, a BigInt, a boolean or a date, got ${found}`,
   );
 }
 

@@ -63,5 +63,8 @@ function kindOf(value: unknown): string {
 
 function refusal(found: string, path: readonly (string | number)[]): CollectionError {
   const place = path.length === 0 ? '' : ` at ${path.join('.')}`;
-  return new CollectionError('INVALID_ARGUMENT', `JSON, dates, BigInts and bytes can be stored, got ${found}${place}`);
+  return new CollectionError(
+    'INVALID_ARGUMENT',
+    `a value must be JSON, a date, a BigInt or bytes, got ${found}${place}`,
+  );
 }

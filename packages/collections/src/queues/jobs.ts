@@ -84,7 +84,7 @@ export class Jobs<Job> {
     const encoding = this.decode({ id, job: input }).then((output) => storedForm(this.#schema, input, output));
     const { json: job } = await awaitSchema(encoding);
     if (!fitsInto(maxJobBytes, JSON.stringify(job))) {
-      const message = `a job for ${this.name} has at most ${maxJobBytes} bytes`;
+      const message = `a job for ${this.name} must have at most ${maxJobBytes} bytes`;
       throw new CollectionError('TOO_LARGE', message, { collection: this.name, id });
     }
     if (replace) await this.cancel(attempt, id);

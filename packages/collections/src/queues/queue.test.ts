@@ -75,7 +75,11 @@ describe('a job', () => {
   it.each([
     ['an error without a message', Object.assign(new Error(), { message: undefined }), 'Error'],
     ['a plain object', { message: 'no such address' }, 'no such address'],
-    ['an object without a prototype', Object.create(null) as unknown, 'a value that has no text'],
+    [
+      'an object without a prototype',
+      Object.create(null) as unknown,
+      'a thrown value that cannot be converted to a string',
+    ],
   ])('that throws %s blocks no other', async (_, thrown, error) => {
     const db = await store.open({ mail: queue(z.string(), { backoffMs: [] }) });
     await db.transaction((tx) => [tx.mail.enqueue('bad', { id: 'a' }), tx.mail.enqueue('good', { id: 'b' })]);
@@ -239,7 +243,7 @@ describe('a worker', () => {
     db.mail.work(() => expect.unreachable());
     await whenEmpty();
     expect((await db.mail.deadLetters()).items).toMatchObject([
-      { job: 'deadly', error: 'it was interrupted 10 times' },
+      { job: 'deadly', error: 'the job was interrupted 10 times' },
     ]);
   });
 

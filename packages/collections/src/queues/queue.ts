@@ -115,7 +115,8 @@ function open<Job>(
       return await (request.id === undefined ? commit(unlimited) : inOrder(request.id, commit));
     },
     work(handler, options = {}) {
-      if (typeof handler !== 'function') throw new CollectionError('INVALID_ARGUMENT', 'work takes a function');
+      if (typeof handler !== 'function')
+        throw new CollectionError('INVALID_ARGUMENT', 'the handler of work must be a function');
       checkOptions(options, ['concurrency']);
       const { concurrency = 1 } = options;
       checkInteger('concurrency', concurrency, 1, 1000);

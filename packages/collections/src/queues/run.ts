@@ -77,7 +77,7 @@ export class Run {
     const { signal } = this.#controller;
     if (timeoutMs !== undefined) {
       this.#after(timeoutMs, () => {
-        const cause = new DOMException(`it ran for longer than ${timeoutMs} ms`, 'TimeoutError');
+        const cause = new DOMException(`the job ran for longer than ${timeoutMs} ms`, 'TimeoutError');
         this.#abandon({ type: 'failed', cause });
         this.#controller.abort(cause);
       });

@@ -142,7 +142,7 @@ it('a job that crashes its program takes no neighbour into the dead letters', as
     await db.close();
   }
   expect((await first.mail.deadLetters()).items).toMatchObject([
-    { id: 'deadly', error: 'it was interrupted 10 times' },
+    { id: 'deadly', error: 'the job was interrupted 10 times' },
   ]);
   expect(done.sort()).toEqual(['x', 'y', 'z']);
 });
@@ -162,7 +162,7 @@ describe('a handler that hangs', () => {
     expect(disable).toHaveBeenCalledTimes(2);
     expect(signals.map(({ reason }) => (reason as Error).name)).toEqual(['TimeoutError', 'TimeoutError']);
     expect((await db.mail.deadLetters()).items).toMatchObject(
-      Array(2).fill({ error: 'it ran for longer than 5000 ms' }),
+      Array(2).fill({ error: 'the job ran for longer than 5000 ms' }),
     );
   });
 

@@ -110,7 +110,7 @@ export class Worker<Job> implements QueueWorker {
     const [jobs, { handler, leaseMs, timeoutMs, backoffMs }] = [this.#jobs, this.#settings];
     const { id, attempts: attempt, failures } = leased.stored;
     if (interruptionsOf(leased.stored) > maxInterruptions) {
-      return this.#failed(leased, new Error(`it was interrupted ${maxInterruptions} times`), undefined);
+      return this.#failed(leased, new Error(`the job was interrupted ${maxInterruptions} times`), undefined);
     }
     // A handler that crashes or blocks the program must not make the job before it run again. If that job's ending is stuck, other
     // workers may still be able to run this one.

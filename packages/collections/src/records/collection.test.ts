@@ -159,9 +159,9 @@ describe('records', () => {
       [() => db.notes.insert({ text: 'x'.repeat(1_100_000) }), 'have at most 1 MiB together'],
       [() => db.notes.insert({}, { ttl: 1 } as never), 'there is no option ttl'],
       [() => db.notes.put('a', {}).then(() => db.notes.patch('a', { id: 'b' })), 'a patch cannot change an id'],
-      [() => db.notes.get(''), 'an id is text, got an empty one'],
-      [() => db.users.email.get(undefined as never), 'has no records whose first value is missing'],
-      [() => db.users.page({ limit: 0 }), 'limit is a whole number from 1 to 1000, got 0'],
+      [() => db.notes.get(''), 'an id must be a non-empty string, got an empty string'],
+      [() => db.users.email.get(undefined as never), 'omits records whose first value is missing'],
+      [() => db.users.page({ limit: 0 }), 'limit must be a whole number from 1 to 1000, got 0'],
     ];
     for (const [call, message] of refusals) await expect(call()).rejects.toThrow(message);
     expect(() => collection(User, { indexes: { get: 'name' } })).toThrow('get is the name of a method');

@@ -210,5 +210,5 @@ function expiryOf(options: WriteOptions = {}): Expiry | undefined {
 
 function checkedFields(given: unknown): Fields {
   if (isFields(given)) return given;
-  throw new CollectionError('INVALID_ARGUMENT', 'a record, and the changes of a patch, are plain objects');
+  throw new CollectionError('INVALID_ARGUMENT', 'a record or a patch must be a plain object');
 }

@@ -90,7 +90,7 @@ describe('an old program', () => {
     const db = await store.open(byName);
     await db.ready();
     await expect(old.users.put('new', { name: 'n0' })).rejects.toThrow(
-      'users has the index name, which this program cannot keep',
+      'users has the index name, which this program cannot update',
     );
     expect(await old.users.get('u1000')).toBeDefined();
     await old.users.delete('u1000');
@@ -142,7 +142,9 @@ describe('a higher version', () => {
     expect(await outcomeOf(old.users.byCity.page('Oslo'))).toBe('OUTDATED');
     expect(await outcomeOf(old.users.put('b', { name: 'Bob' }))).toBe('OUTDATED');
     await db.users.patch('a', { first: 'Augusta' });
-    await expect(old.users.get('a')).rejects.toThrow('record "a" of users has version 2, and this program 1');
+    await expect(old.users.get('a')).rejects.toThrow(
+      'record "a" of users has version 2, but this program declares version 1',
+    );
   });
 
   it('lets only a stable index serve before all records are visited', async () => {
@@ -206,7 +208,7 @@ it('a name keeps its kind, and a catalog of a later format is refused', async ()
 });
 
 it('a wrong declaration is refused with its cause', async () => {
-  expect(() => collection({ name: z.string() } as never)).toThrow('the first argument is a Standard Schema');
+  expect(() => collection({ name: z.string() } as never)).toThrow('the first argument must be a Standard Schema');
   expect(() => collection(User, { indexes: { none: [] as never } })).toThrow('index none must be a field');
   expect(() => collection(User, { indexes: { a: { by: 'name', unique: true } as never } })).toThrow('no option unique');
   await store.open(plain);

@@ -128,8 +128,8 @@ async function encode(table: Table, id: string, input: unknown, first: Output, k
   const record = { ...output, id };
   for (const [index, { valuesOf }] of output === first ? [] : indexes) {
     if (differences(valuesOf({ ...first, id }), valuesOf(record)).length === 0) continue;
-    const found = `the schema of ${table.name} makes another value for index ${index} at each read`;
-    const message = `${found}, and cannot read it back: give the value in the record`;
+    const found = `the schema of ${table.name} gives index ${index} a different value at each read`;
+    const message = `${found}, and cannot read that value back: set the value in the record`;
     throw new CollectionError('SCHEMA', message, { collection: table.name, index, id });
   }
   return { version, fields: json, record };

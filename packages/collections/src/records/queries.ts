@@ -74,7 +74,7 @@ export class IndexReader {
     const index = await this.#usable();
     if (!index.unique) throw this.#refusal('is not unique: use page');
     const values = this.#checked(index, equal);
-    if (values.length < (index.fields?.length ?? 1)) throw this.#refusal('needs all its values for get');
+    if (values.length < (index.fields?.length ?? 1)) throw this.#refusal('needs a value for each of its fields in get');
     return [index, this.#keysOf(index).beginning(values)];
   }
 
@@ -122,7 +122,9 @@ export class IndexReader {
   #checked({ fields }: CatalogIndex, equal: unknown): readonly unknown[] {
     const values = listOf(equal);
     if (values.length > 0 && (values[0] ?? null) === null)
-      throw this.#refusal('has no records whose first value is missing');
+      throw this.#refusal(
+        'omits records whose first value is missing, so the first value must not be null or undefined',
+      );
     if (fields !== null && values.length > fields.length)
       throw this.#refusal(`has only the fields ${fields.join(', ')}`);
     return values;

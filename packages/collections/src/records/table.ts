@@ -51,7 +51,9 @@ export class Table {
     const { version, fields } = stored as StoredRecord;
     const own = this.declared.version;
     if (version > own)
-      throw this.#outdated(`record ${quote(id)} of ${this.name} has version ${version}, and this program ${own}`);
+      throw this.#outdated(
+        `record ${quote(id)} of ${this.name} has version ${version}, but this program declares version ${own}`,
+      );
     const read = fromJson(fields) as Fields;
     return version === own ? read : (this.declared.migrate(read, version) as Fields);
   }
@@ -61,7 +63,7 @@ export class Table {
     const stored = this.checkDeclared(catalog);
     const { version } = this.declared;
     if (stored.version === version) return stored;
-    throw this.#outdated(`${this.name} has version ${stored.version}, and this program ${version}`);
+    throw this.#outdated(`${this.name} has version ${stored.version}, but this program declares version ${version}`);
   }
 
   /** @throws CollectionError OUTDATED, if the catalog has lost a part of this program's declaration */
@@ -103,7 +105,7 @@ export class Table {
   #undeclaredValues(index: string, { fields }: CatalogIndex, record: Item): unknown[] {
     const values = fields?.map((field) => record[field]);
     if (values !== undefined && !values.includes(undefined)) return values;
-    const found = `${this.name} has the index ${index}, which this program cannot keep`;
+    const found = `${this.name} has the index ${index}, which this program cannot update`;
     throw this.#outdated(`${found}: declare it, or raise the version of the collection to remove it`, index);
   }
 

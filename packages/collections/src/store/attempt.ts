@@ -188,7 +188,7 @@ export class Attempt {
     } catch (error) {
       if (isKvError(error, 'CONFLICT')) return await this.#explain((error.keys ?? []).map(String), rules);
       if (!isKvError(error, 'VALUE_TOO_LARGE')) throw error;
-      const limit = 'the records, index entries and jobs of a transaction have at most 1 MiB together';
+      const limit = 'the records, index entries and jobs of a transaction must have at most 1 MiB together';
       throw new CollectionError('TOO_LARGE', limit, { cause: error });
     }
   }
@@ -216,7 +216,7 @@ function versionOf(entry: Entry<unknown>): string | undefined {
 
 function checkKeyCount(count: number): void {
   if (count <= maxKeys) return;
-  const limit = `a transaction reads and writes at most ${maxKeys - 1} records, index entries, counters and jobs`;
+  const limit = `a transaction must read and write at most ${maxKeys - 1} records, index entries, counters and jobs`;
   const others = "a job's id and an idempotency key count too, and each queue up to twice";
   throw new CollectionError('TOO_LARGE', `${limit} (${others}): split it into smaller ones`);
 }

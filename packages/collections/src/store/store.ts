@@ -83,7 +83,7 @@ export class Store {
     try {
       await this.#onError(error);
     } catch (thrown) {
-      log(new AggregateError([thrown, error], 'onError has thrown the first of these errors when it got the second'));
+      log(new AggregateError([thrown, error], 'onError threw the first of these errors while it handled the second'));
     }
   }
 }

@@ -121,7 +121,7 @@ function byKey(operations: readonly Operation[]): Draft[] {
       const found = `two ${isWrite ? 'writes' : 'checks'} of key ${keyText(given)}`;
       throw new KvError(
         'INVALID_KEYS',
-        `an atomic change has at most one check and one write for each key, got ${found}`,
+        `an atomic change must have at most one check and one write per key, got ${found}`,
       );
     }
     if (isWrite) draft.to = terms.to;

@@ -73,7 +73,7 @@ describe('a call', () => {
     const unknown = await cluster.failure(kv.keyspace('nowhere').get('a'));
     expect(unknown).toMatchObject({
       code: 'UNKNOWN_KEYSPACE',
-      message: 'there is no keyspace "nowhere"; there is default',
+      message: 'there is no keyspace "nowhere"; the keyspaces are default',
     });
     expect((await cluster.failure(values.get(''))).code).toBe('KEY_EMPTY');
     expect((await cluster.failure(values.set('x'.repeat(4097), 1))).code).toBe('KEY_TOO_LONG');

@@ -307,7 +307,7 @@ export class Cluster implements ClusterView {
     const call = this.#callClock.begin(options);
     try {
       if (this.#topology === undefined) await this.#contact.make(call);
-      return await within(call, this.#ports, { waited: this.#refreshFromAny(), question: 'what the cluster is' });
+      return await within(call, this.#ports, { waited: this.#refreshFromAny(), question: 'with the topology' });
     } catch (error) {
       throw atCaller(error);
     }
@@ -403,7 +403,7 @@ export class Cluster implements ClusterView {
     const found = `another cluster answers at ${address}, and no node of cluster ${this.topology.clusterId} does`;
     return new KvError(
       'CLUSTER_REPLACED',
-      `${found}: if the cluster was made anew, close this client and connect again`,
+      `${found}: if the cluster was recreated, close this client and connect again`,
     );
   }
 

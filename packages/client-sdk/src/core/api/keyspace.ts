@@ -90,7 +90,7 @@ export class Keyspace<Value = unknown, Input = Value, ListedKey extends Key = Ke
       const bytes = encodeKey(key);
       return async (call) => {
         if (call.conflict !== 'siblings') {
-          throw new KvError('NOT_SUPPORTED', `keyspace ${this.name} has no siblings: of two writes the later one wins`);
+          throw new KvError('NOT_SUPPORTED', `keyspace ${this.name} has no siblings: the last write wins`);
         }
         const { version: _, ...entry } = await this.#reader.siblingsOf(key, await call.readSiblings(bytes, options));
         return entry;
@@ -229,7 +229,7 @@ export class Keyspace<Value = unknown, Input = Value, ListedKey extends Key = Ke
   /** Removes many values. @throws KvError as `setMany` */
   async deleteMany(keys: Many<Key>, options: DeleteOptions = {}): Promise<WriteResult[]> {
     // TypeScript accepts a string as an iterable of one-character keys.
-    if (typeof keys === 'string') throw new KvError('KEY_INVALID', 'deleteMany takes a list of keys, got text');
+    if (typeof keys === 'string') throw new KvError('KEY_INVALID', 'the keys of deleteMany must be a list, got text');
     return await writeAll(keys, (given) => {
       const key = ownKey(given);
       return { key, take: () => this.#toDelete(key, options) };

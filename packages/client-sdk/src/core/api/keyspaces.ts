@@ -143,7 +143,7 @@ export class Keyspaces {
   ): Promise<KeyspaceInfo & KeyspaceChangeSpread> {
     const { replace: replaces = false, ...options } = given ?? {};
     // A truthy value such as 'false' must not drop a keyspace.
-    if (replaces && !['true', '1'].includes(String(replaces))) throw wrongType('replace is a boolean', replaces);
+    if (replaces && !['true', '1'].includes(String(replaces))) throw wrongType('replace must be a boolean', replaces);
     return await this.#change({ kind: 'rename', name, to, replaces }, options);
   }
 
@@ -193,7 +193,7 @@ function creationOf(name: string, settings: NewKeyspace): KeyspaceChange {
 }
 
 function fieldsOf(given: NewKeyspace): Pick<KeyspaceChange & { kind: 'create' }, 'replicas' | 'spread' | 'settings'> {
-  if (given === undefined || given === null) throw wrongType('settings are an object', given, 'INVALID_KEYSPACE');
+  if (given === undefined || given === null) throw wrongType('settings must be an object', given, 'INVALID_KEYSPACE');
   const { replicas, ...settings } = given;
   if (replicas === undefined) return { settings };
   if (typeof replicas !== 'object' || replicas === null) return { replicas: checkedReplicas(replicas), settings };
@@ -206,5 +206,5 @@ function fieldsOf(given: NewKeyspace): Pick<KeyspaceChange & { kind: 'create' },
 
 function checkedReplicas(count: number): number {
   if (typeof count === 'number') return count;
-  throw wrongType('replicas is a number', count, 'INVALID_KEYSPACE');
+  throw wrongType('replicas must be a number', count, 'INVALID_KEYSPACE');
 }

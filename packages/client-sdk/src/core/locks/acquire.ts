@@ -131,8 +131,12 @@ function checkLockOptions(options: LockOptions): void {
   checkOptions(options, optionNames.lock);
   const { ttlMs = defaultTtlMs, timeoutMs, holder = '' } = options;
   if (timeoutMs !== undefined) checkTimeout(timeoutMs);
-  if (typeof holder !== 'string') throw new KvError('INVALID_OPTION', `holder is text, got ${typeof holder}`);
+  if (typeof holder !== 'string') throw new KvError('INVALID_OPTION', `holder must be text, got ${typeof holder}`);
   if (!(Number.isInteger(ttlMs) && ttlMs >= minTtlMs && ttlMs <= maxTtlMs)) {
-    throw wrongNumber(`the ttlMs of a lock is a whole number from ${minTtlMs} to ${maxTtlMs}`, ttlMs, 'INVALID_TTL');
+    throw wrongNumber(
+      `the ttlMs of a lock must be a whole number from ${minTtlMs} to ${maxTtlMs}`,
+      ttlMs,
+      'INVALID_TTL',
+    );
   }
 }

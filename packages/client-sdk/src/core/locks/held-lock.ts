@@ -84,8 +84,7 @@ export class HeldLock implements Lock {
       if (this.#pause.signal.aborted) this.#pause = new AbortController();
       try {
         version ??= await this.#key.ownVersion(signal);
-        if (version === undefined)
-          return this.#end(new KvError('LOCK_LOST', 'the lock has expired, or somebody has removed it'));
+        if (version === undefined) return this.#end(new KvError('LOCK_LOST', 'the lock has expired or was removed'));
         this.#extend(await this.#key.write(version, this.#lease.endsAt, signal));
         ({ version, renewAt } = this.#lease);
       } catch (error) {

@@ -56,7 +56,7 @@ async function changeChecked(
       if (others.length > 0) throw conflictError(others, (error as KvError).receipt);
     }
     if (await call.pause(conflicts)) continue;
-    throw new KvError('TIMEOUT', 'other clients changed a counter again and again until the deadline');
+    throw new KvError('TIMEOUT', 'other clients kept changing a counter until the deadline');
   }
 }
 

@@ -28,14 +28,14 @@ export interface NamedPart extends AtomicPart {
 /** @throws KvError INVALID_KEYS */
 export function checkKeyCount(count: number): void {
   if (count >= 1 && count <= maxAtomicKeys) return;
-  throw new KvError('INVALID_KEYS', `an atomic call has 1 to ${maxAtomicKeys} keys, got ${count}`);
+  throw new KvError('INVALID_KEYS', `an atomic call must have 1 to ${maxAtomicKeys} keys, got ${count}`);
 }
 
 /** Returns the size of the keys and values. @throws KvError VALUE_TOO_LARGE */
 function checkedBytes(parts: readonly AtomicPart[]): number {
   const bytes = parts.reduce((sum, { key, to }) => sum + key.length + (to?.type === 'put' ? to.value.length : 0), 0);
   if (bytes <= maxAtomicBytes) return bytes;
-  const limit = `the keys and values of an atomic change have at most ${maxAtomicBytes} bytes`;
+  const limit = `the keys and values of an atomic change must have at most ${maxAtomicBytes} bytes`;
   throw new KvError('VALUE_TOO_LARGE', `${limit}, got ${bytes}`);
 }
 

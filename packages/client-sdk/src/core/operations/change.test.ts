@@ -278,7 +278,7 @@ describe('an update', () => {
     expect(error).toMatchObject({ code: 'TIMEOUT', outcome: 'rejected' });
     expect(cluster.ports.clock.monotonicMs() - began).toBeLessThanOrEqual(500);
     expect(error.message).toMatch(
-      /other clients changed the key again and again until the deadline; the key had the version/,
+      /other clients kept changing the key until the deadline; the key last had the version/,
     );
     expect(others).toBeGreaterThan(3);
   });
@@ -326,6 +326,6 @@ describe('conditions', () => {
   it('are refused in a strong keyspace if they are malformed or contradictory', async () => {
     expect((await cluster.failure(locks.set('a', 1, { ifMatch: 'x' }))).code).toBe('INVALID_CONDITION');
     const both = locks.set('a', 1, { ifMatch: formatVersion(version(5)), ifAbsent: true });
-    expect((await cluster.failure(both)).message).toContain('got both');
+    expect((await cluster.failure(both)).message).toContain('ifMatch or ifAbsent, not both');
   });
 });

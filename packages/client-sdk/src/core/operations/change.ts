@@ -146,6 +146,6 @@ function failure(code: KvErrorCode, reason: string, receipt: Receipt): KvError {
   const cause =
     got < needed
       ? `needed ${needed} of the key's owners to agree, got ${got}`
-      : 'the change waited for its turn behind other changes of the key';
+      : 'the change waited behind other changes of the key';
   return new KvError(code, `${cause} (${reason})`, { receipt });
 }

@@ -140,5 +140,5 @@ export function additionOf(by: number, { ttlMs, min, max }: IncrementOptions): A
 
 function finite(name: string, given: number): number {
   if (Number.isFinite(given)) return given;
-  throw wrongNumber(`${name} is a finite number`, given, 'INVALID_VALUE');
+  throw wrongNumber(`${name} must be a finite number`, given, 'INVALID_VALUE');
 }

@@ -222,10 +222,7 @@ export class KeyspaceCall {
   updateSiblings(job: UpdateJob<SiblingsAnswer>): Promise<UpdateResult> {
     refuseCondition(this.keyspace, job.options);
     if (job.options.context !== undefined) {
-      throw new KvError(
-        'NOT_SUPPORTED',
-        'update replaces what it reads itself, so it takes no context: pass it to set',
-      );
+      throw new KvError('NOT_SUPPORTED', 'update takes no context: pass the context to set');
     }
     const { ports } = this.#dependencies;
     return this.#updateInOrder(job, (timed) => updateSiblings(this, ports, this.#callContext, timed));
@@ -294,7 +291,7 @@ export class KeyspaceCall {
       const absent = formatVersion(absentVersion(version));
       return { outcome: 'applied', version: absent, winner: undefined, certain: true, receipt };
     }
-    const advice = 'pass that of getSiblings, or call update with a function that returns remove';
+    const advice = 'pass the context from getSiblings, or return remove from update';
     throw new KvError(
       'INVALID_CONTEXT',
       `a deletion must have the context of a read if the key has a value: ${advice}`,
@@ -357,7 +354,7 @@ export class KeyspaceCall {
     }
     if (sloppy !== true || (mode === 'eventual' && conflict !== 'siblings')) return route;
     const why = `keyspace ${this.keyspace} ${mode === 'strong' ? 'is strong' : 'has siblings'}`;
-    throw new KvError('NOT_SUPPORTED', `${why}: only owners of the key count, so a request cannot be sloppy`);
+    throw new KvError('NOT_SUPPORTED', `${why}, so a request cannot be sloppy`);
   }
 
   #read<Result>(message: Message, judge: Judge<Result>, to: Route): Promise<Result> {

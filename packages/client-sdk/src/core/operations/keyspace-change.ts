@@ -34,9 +34,9 @@ function checkSettings(settings: object): void {
   for (const [name, value] of Object.entries(settings)) {
     const type = settingTypes[name];
     if (type === undefined) {
-      throw invalid(`there is no setting ${name}; there is ${Object.keys(settingTypes).join(', ')}`);
+      throw invalid(`there is no setting ${name}; the settings are ${Object.keys(settingTypes).join(', ')}`);
     }
-    if (value !== undefined && typeof value !== type) throw invalid(`${name} is a ${type}, got ${typeof value}`);
+    if (value !== undefined && typeof value !== type) throw invalid(`${name} must be a ${type}, got ${typeof value}`);
   }
 }
 

@@ -126,5 +126,5 @@ export class ScanWalk<Value> implements AsyncGenerator<ScanEntry<Value>, void, u
 function countOf(given: unknown): number | undefined {
   if (given === undefined || given === null) return undefined;
   if (typeof given === 'number' || typeof given === 'string') return Number(given);
-  throw wrongType('limit and pageSize are numbers', given, 'INVALID_LIMIT');
+  throw wrongType('limit and pageSize must be numbers', given, 'INVALID_LIMIT');
 }

@@ -107,7 +107,7 @@ describe('a page', () => {
     expect(asked()).toMatchObject([{ gte: bytesOf('a\0'), lt: bytesOf('b\0'), order: 'descending' }]);
     expect(await cluster.failure(kv.keyspace().scanPage({ order: 'desc' as never }))).toMatchObject({
       code: 'INVALID_OPTION',
-      message: "order is 'ascending' or 'descending', got desc",
+      message: "order must be 'ascending' or 'descending', got desc",
     });
   });
 

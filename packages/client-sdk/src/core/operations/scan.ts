@@ -105,10 +105,10 @@ export function scanMessage({
     key === undefined ? key : encodeKey(key),
   );
   if (order !== undefined && !orders.includes(order)) {
-    throw new KvError('INVALID_OPTION', `order is 'ascending' or 'descending', got ${String(order).slice(0, 40)}`);
+    throw new KvError('INVALID_OPTION', `order must be 'ascending' or 'descending', got ${String(order).slice(0, 40)}`);
   }
   if (!(Number.isInteger(limit) && limit >= 1 && limit <= maxScanEntries)) {
-    throw wrongNumber(`the size of a page is a whole number from 1 to ${maxScanEntries}`, limit, 'INVALID_LIMIT');
+    throw wrongNumber(`the page size must be a whole number from 1 to ${maxScanEntries}`, limit, 'INVALID_LIMIT');
   }
   return {
     type: 'scan',
@@ -139,7 +139,7 @@ export function withCursorAdvice(error: unknown): never {
 /** Returns the entry without its value, and its parsed version. */
 export function describedEntry({ key, meta }: ScannedEntry): readonly [DescribedEntry, Version] {
   const decoded = decodeRecordMeta(meta);
-  if (decoded.kind !== 'value') throw new TypeError('a node told a tombstone as an entry');
+  if (decoded.kind !== 'value') throw new TypeError('a node sent a tombstone as an entry');
   const { version, contentType, rawLength, deadline } = decoded;
   const entry = {
     key: decodeKey(key),

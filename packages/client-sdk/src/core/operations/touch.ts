@@ -15,7 +15,7 @@ export interface TouchOptions extends Omit<ReadOptions & WriteOptions, 'context'
  */
 export async function touch(call: KeyspaceCall, key: Uint8Array, options: TouchOptions): Promise<boolean> {
   if (call.conflict === 'siblings') {
-    throw new KvError('NOT_SUPPORTED', 'touch is not for keyspaces with siblings: use update with a ttlMs');
+    throw new KvError('NOT_SUPPORTED', 'touch needs a keyspace without siblings: use update with a ttlMs');
   }
   const { mode, ttlMs = 0 } = call.rules;
   const wanted = call.expiryIn(options) ?? { ttlMs };

@@ -153,7 +153,7 @@ describe('a writer of a busy key', () => {
   });
 
   it.each([
-    [3, 'waited for its turn'],
+    [3, 'waited behind other changes'],
     [1, "needed 2 of the key's owners to agree, got 1"],
   ])('blames the owners only if too few have answered (%i)', async (got, message) => {
     const receipt = cluster.receipt(2, got);

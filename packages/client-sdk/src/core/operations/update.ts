@@ -115,7 +115,7 @@ export async function updateSiblings(
 
 /** The caller's function runs within the call's timeout, because other updates of the key may be queued behind it. */
 function inTime<Result>(ports: UpdatePorts, callContext: CallContext, waited: Promise<Result>): Promise<Result> {
-  return within(callContext, ports, { waited, asked: 'function', question: 'what the key is to have' });
+  return within(callContext, ports, { waited, asked: 'function', question: 'with the new value' });
 }
 
 /** An existing key keeps its deadline or its lack of one, and a new key gets the keyspace's default. */
@@ -158,8 +158,8 @@ function currentIn({ version, current, receipt }: Conflict): Known | undefined {
 }
 
 function outrun({ version, receipt }: Conflict): KvError {
-  const found = version === undefined ? '' : `; the key had the version ${formatVersion(version)} last`;
-  const message = `other clients changed the key again and again until the deadline${found}`;
+  const found = version === undefined ? '' : `; the key last had the version ${formatVersion(version)}`;
+  const message = `other clients kept changing the key until the deadline${found}`;
   return new KvError('TIMEOUT', message, { outcome: 'rejected', receipt });
 }
 

@@ -41,7 +41,7 @@ describe('a call to a keyspace that is not known yet', () => {
     const startedAt = cluster.time.now;
     const error = await cluster.failure(call({ timeoutMs: 200 }));
     expect(error).toMatchObject({ code: 'TIMEOUT', outcome, retryable: true });
-    expect(error.message).toBe('no node answered within 200 ms whether there is a keyspace "orders"');
+    expect(error.message).toBe('no node answered within 200 ms about keyspace "orders"');
     expect(cluster.time.now - startedAt).toBeLessThanOrEqual(200);
     await cluster.time.pass(4000);
   });

@@ -161,7 +161,7 @@ function noContact(nodes: readonly string[], failures: ReadonlyMap<string, Faile
   }
   const tried = [...byReason].map(([reason, addresses]) => `${addresses.join(', ')} (${reason})`).join(', ');
   if ([...failures.values()].some(({ cause }) => cause === 'unauthenticated')) {
-    return new KvError('UNAUTHENTICATED', `no node let this client in at ${tried}`);
+    return new KvError('UNAUTHENTICATED', `no node accepted this client at ${tried}`);
   }
   if (nodes.every((address) => failures.get(address)?.cause === 'too-old')) {
     return new KvError('MEMBERS_TOO_OLD', `this client cannot use the node at ${tried}`);

@@ -178,7 +178,7 @@ describe('a keyspace that was dropped', () => {
       renew(undefined);
       const error = await cluster.failure(call());
       expect(error).toMatchObject({ code: 'UNKNOWN_KEYSPACE', retryable: false });
-      expect(error.message).toBe('there is no keyspace "orders"; there is default');
+      expect(error.message).toBe('there is no keyspace "orders"; the keyspaces are default');
     },
   );
 });

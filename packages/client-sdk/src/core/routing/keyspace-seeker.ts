@@ -57,7 +57,7 @@ export class KeyspaceSeeker {
       await this.#dependencies.connect(call);
       if (this.idOf(keyspace) !== undefined) return;
     }
-    const question = `whether there is a keyspace ${JSON.stringify(keyspace)}`;
+    const question = `about keyspace ${JSON.stringify(keyspace)}`;
     await within(call, this.#dependencies.ports, { waited: this.#askOnce(keyspace, gone), question });
   }
 
@@ -118,15 +118,15 @@ export class KeyspaceSeeker {
   #unknown({ keyspace, gone, voters, votersHeard, failures }: FailedSearch): KvError {
     const { isClosed, replaced } = this.#dependencies;
     if (isClosed()) return closedError();
-    const where = gone === undefined ? 'here' : 'to the nodes any more as it is here';
-    const text = `keyspace ${JSON.stringify(keyspace)} is not known ${where}`;
+    const where = gone === undefined ? 'is not known to this client' : 'may have been dropped';
+    const text = `keyspace ${JSON.stringify(keyspace)} ${where}`;
     const counted = `needed ${majority(voters)} of ${voters} voters, got ${votersHeard}`;
     const silent = [...failures].map(([address, failure]) => `${address} (${failure})`).join(', ');
     return (
       replaced(() => [...failures.keys()]) ??
       new KvError(
         'TOO_FEW_VOTERS',
-        `${text}; ${silent ? `${counted}: no word from ${silent}` : 'the node heard no majority of the voters'}`,
+        `${text}; ${silent ? `${counted}: no answer from ${silent}` : 'the node reached no majority of the voters'}`,
       )
     );
   }

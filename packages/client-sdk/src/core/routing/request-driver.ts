@@ -146,7 +146,7 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates, Requ
     const abort = (): void => this.#fail(abortError(this.call));
     if (signal?.aborted === true) return abort();
     if (this.#timeMs < 1) {
-      return this.#fail(new KvError('TIMEOUT', `the ${timeoutMs} ms were over before the request was sent`));
+      return this.#fail(new KvError('TIMEOUT', `the timeout of ${timeoutMs} ms passed before the request was sent`));
     }
     if (signal !== undefined) this.#forgetSignal = onAbort(signal, abort);
     this.#tryNext();

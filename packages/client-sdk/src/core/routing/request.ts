@@ -96,7 +96,7 @@ export function writeError(error: KvError, { isInDoubt, last }: Pick<RequestHist
 
 export function timeoutError(timeoutMs: number, { isInDoubt, last, isWaitingToSend }: RequestHistory): KvError {
   const text = `no answer within ${timeoutMs} ms`;
-  if (last === undefined && isWaitingToSend) return new KvError('BUSY', `${text}: it was never sent`);
+  if (last === undefined && isWaitingToSend) return new KvError('BUSY', `${text}: the request was never sent`);
   if (last === undefined) return new KvError('TIMEOUT', text);
   const code = isInDoubt ? 'TIMEOUT' : last.code;
   return new KvError(code, `${text}; the last attempt: ${last.message}`, { receipt: last.receipt, cause: last });

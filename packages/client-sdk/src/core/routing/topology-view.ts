@@ -155,7 +155,7 @@ export class TopologyView {
     const keyspace = this.#keyspaces.find((candidate) => candidate.name === name);
     if (keyspace !== undefined) return keyspace;
     const names = this.#keyspaces.map((candidate) => candidate.name).join(', ');
-    throw new KvError('UNKNOWN_KEYSPACE', `there is no keyspace ${JSON.stringify(name)}; there is ${names}`);
+    throw new KvError('UNKNOWN_KEYSPACE', `there is no keyspace ${JSON.stringify(name)}; the keyspaces are ${names}`);
   }
 }
 
@@ -168,7 +168,7 @@ function checkQuorum(
   const isExplicit = asked.number !== undefined || asked.level !== undefined;
   if (isExplicit && mode === 'strong') {
     const said = asked.number === undefined ? `level ${asked.level}` : `${asked.name} = ${asked.number}`;
-    const message = `keyspace ${name} is strong, where a majority of the owners always answers: remove ${said}`;
+    const message = `keyspace ${name} is strong, so it always uses a majority: remove ${said}`;
     throw new KvError('NOT_SUPPORTED', message);
   }
   const said = isExplicit

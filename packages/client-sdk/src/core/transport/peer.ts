@@ -229,7 +229,7 @@ export class Peer {
     }
     this.isForeign = false;
     this.#answered();
-    check?.suspect.close('it was dead', 'replaced');
+    check?.suspect.close('the connection was dead', 'replaced');
   }
 
   #answered(): void {

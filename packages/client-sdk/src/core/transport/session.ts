@@ -379,7 +379,7 @@ export class Session {
       this.#handlers.outdated();
     }
     pending.waiter?.answered(frame, pending);
-    if (this.#isOutdated && this.#sent.size + this.#unsent.size === 0) this.#lose('its token is not valid any more');
+    if (this.#isOutdated && this.#sent.size + this.#unsent.size === 0) this.#lose('the token is no longer valid');
   }
 
   #greet(message: Message): void {

@@ -41,7 +41,7 @@ describe('parseTarget', () => {
   });
 
   it('refuses an empty list of nodes and an invalid timeout', () => {
-    expect(() => parseTarget({ nodes: [] })).toThrow(/at least one node/);
+    expect(() => parseTarget({ nodes: [] })).toThrow(/at least 1 address/);
     expect(() => parseTarget({ nodes: ['a'], timeoutMs: 0 })).toThrow(/1 to 2\^31-1 ms/);
     expect(() => parseTarget({ nodes: ['a'], timeoutMs: Number.NaN })).toThrow(/1 to 2\^31-1 ms/);
   });
@@ -68,7 +68,7 @@ describe('parseTarget', () => {
     [{ tls: { ca: Uint8Array.of(0, 0, 0, 45) } }, 'the bytes of tls.ca cannot be read: they are UTF-32'],
     [{ tls: { ca: Buffer.from(pem, 'utf16le') } }, 'UTF-16 without a byte order mark: save them as UTF-8'],
     [{ token: 'kv_abcdefgh_x' }, 'a token needs an encrypted connection'],
-    [{ token: 'secret', tls: true }, 'a token begins with kv_'],
+    [{ token: 'secret', tls: true }, 'token must be the whole kv_ token'],
     [{ password: 'x' }, 'did you mean token?'],
   ])('refuses %j with advice', (options, message) => {
     expect(() => parseTarget({ nodes: ['a'], ...options })).toThrow(message);

@@ -73,9 +73,9 @@ export function parseTarget(given: ConnectTarget, credentials?: Credentials): Ta
   const parsed = { ...checked, tls: usesUrls ? undefined : readTls(tls) };
   if (dataCentre === undefined) return parsed;
   if (typeof dataCentre !== 'string' || dataCentre === '') {
-    throw invalid(`a data centre is a name such as "berlin", got ${quote(String(dataCentre))}`);
+    throw invalid(`dataCentre must be a name such as "berlin", got ${quote(String(dataCentre))}`);
   }
-  if (usesUrls) throw invalid('a client with WebSockets has no data centre: it asks its URLs in their order');
+  if (usesUrls) throw invalid('dataCentre must not be set with WebSockets: the client tries the URLs in order');
   return { ...parsed, dataCentre };
 }
 
@@ -118,11 +118,8 @@ function optionsIn(
   const match = typeof target === 'string' ? form.exec(target) : null;
   if (typeof target === 'string') refuseCredentials(target);
   if (match === null) {
-    const got =
-      typeof target === 'string'
-        ? quote(target)
-        : `${redacted(String(target))}: is it read from a variable that is not set?`;
-    throw invalid(`a cluster is named like kv://127.0.0.1:7400,127.0.0.1:7401?timeout=500ms, got ${got}`);
+    const got = typeof target === 'string' ? quote(target) : `${redacted(String(target))}: is a variable unset?`;
+    throw invalid(`the target must look like kv://127.0.0.1:7400,127.0.0.1:7401?timeout=500ms, got ${got}`);
   }
   const [, scheme, nodes = '', urls, timeout, unit = 'ms'] = match;
   const timeoutMs = timeout === undefined ? undefined : Number(timeout) * (unitMs[unit] ?? 1);
@@ -132,23 +129,24 @@ function optionsIn(
 
 /** @throws KvError INVALID_TARGET */
 export function splitAddress(address: string): { readonly host: string; readonly port: number } {
-  if (typeof address !== 'string') throw wrongType("a node's address is text", address, 'INVALID_TARGET');
+  if (typeof address !== 'string') throw wrongType("a node's address must be text", address, 'INVALID_TARGET');
   const match = /^(?:\[([^\]\s]+)\]|([^:\s[\]@/?#=]+))(?::(\d{1,5}))?$/.exec(address);
   const host = match?.[1] ?? match?.[2];
   const port = Number(match?.[3] ?? defaultPort);
   if (host === undefined || port < 1 || port > 65_535) {
-    throw invalid(`a node's address has the form host:port or [host]:port, got ${quote(address)}`);
+    throw invalid(`a node's address must have the form host:port or [host]:port, got ${quote(address)}`);
   }
   return { host, port };
 }
 
 /** Validates and normalises the options. The result has no `tls`. */
 function checkedTarget({ nodes, timeoutMs, tls = false, token, tracer }: ConnectOptions): Target {
-  if (!Array.isArray(nodes)) throw invalid(`nodes is a list such as ['127.0.0.1:7400'], got ${quote(String(nodes))}`);
-  if (nodes.length === 0) throw invalid('needed the address of at least one node, got none');
+  if (!Array.isArray(nodes))
+    throw invalid(`nodes must be a list such as ['127.0.0.1:7400'], got ${quote(String(nodes))}`);
+  if (nodes.length === 0) throw invalid('nodes must have at least 1 address, got 0');
   if (timeoutMs !== undefined) checkTimeout(timeoutMs, 'INVALID_TARGET');
   const addresses = nodes.map((node: unknown) => {
-    if (typeof node !== 'string') throw invalid(`a node's address is text, got ${quote(String(node))}`);
+    if (typeof node !== 'string') throw invalid(`a node's address must be text, got ${quote(String(node))}`);
     refuseCredentials(node);
     if (isWebSocketUrl(node.trim())) return checkedUrl(node.trim());
     const { host, port } = splitAddress(node.trim());
@@ -161,7 +159,7 @@ function checkedTarget({ nodes, timeoutMs, tls = false, token, tracer }: Connect
     throw invalid(`a token needs an encrypted connection, or others could read it: ${remedy}`);
   }
   if (tracer !== undefined && typeof tracer?.startSpan !== 'function') {
-    throw new KvError('INVALID_OPTION', "tracer is what trace.getTracer('name') of @opentelemetry/api returns");
+    throw new KvError('INVALID_OPTION', "tracer must come from trace.getTracer('name') of @opentelemetry/api");
   }
   return { nodes: [...new Set(addresses)], timeoutMs, token: readToken(token), tracer };
 }
@@ -169,12 +167,12 @@ function checkedTarget({ nodes, timeoutMs, tls = false, token, tracer }: Connect
 function checkedUrl(text: string): string {
   const url = readWebSocketUrl(text);
   if (url !== undefined) return url;
-  throw invalid(`a URL has the form wss://host:port/path, without a query, got ${quote(text)}`);
+  throw invalid(`a URL must have the form wss://host:port/path, without a query, got ${quote(text)}`);
 }
 
 /** @throws KvError INVALID_TARGET */
 function checkUrls(addresses: readonly string[], tls: TlsOptions | boolean): void {
-  if (!addresses.every(isWebSocketUrl)) throw invalid('either all nodes are URLs, or none');
+  if (!addresses.every(isWebSocketUrl)) throw invalid('nodes must not mix URLs and addresses');
   if (tls === false) return;
   if (!addresses.every((url) => url.startsWith('wss:'))) throw invalid('ws:// is not encrypted: write wss://');
   if (Object.values(tls ?? {}).every((given) => given === undefined)) return;
@@ -186,7 +184,7 @@ function checkUrls(addresses: readonly string[], tls: TlsOptions | boolean): voi
 /** Refuses credentials in an address, because a token would otherwise be looked up as a host name. @throws KvError INVALID_TARGET */
 function refuseCredentials(text: string): void {
   if (!text.includes('@') && !hasToken(text)) return;
-  throw invalid(`an address holds no credentials: pass the option token, or set KV_TOKEN; got ${quote(text)}`);
+  throw invalid(`an address must not contain credentials: pass the option token, or set KV_TOKEN; got ${quote(text)}`);
 }
 
 /** True if others cannot read a connection to this address even without the option `tls`. @param address a URL, or with its port */
@@ -206,7 +204,7 @@ function checkedToken(token: unknown): string {
   // A token that comes from a file or a secret often has a line end.
   const text = typeof token === 'string' ? token.trim() : '';
   if (/^kv_\w{8}_[\w-]+$/.test(text)) return text;
-  throw invalid('a token begins with kv_, and is whole: copy what kv token create printed');
+  throw invalid('token must be the whole kv_ token that kv token create printed');
 }
 
 function invalid(message: string): KvError {

@@ -30,7 +30,7 @@ function checked(tls: TlsOptions): TlsOptions {
     const given = tls[name];
     if (given === undefined) continue;
     const text = typeof given === 'string' ? given : asciiText(given, `tls.${name}`);
-    if (!text.includes('-----BEGIN ')) throw new KvError('INVALID_TARGET', `tls.${name} is ${notPem(name, text)}`);
+    if (!text.includes('-----BEGIN ')) throw new KvError('INVALID_TARGET', `tls.${name} ${notPem(name, text)}`);
     read[name] = text;
   }
   if ((tls.certificate === undefined) === (tls.key === undefined)) return read;
@@ -40,8 +40,8 @@ function checked(tls: TlsOptions): TlsOptions {
 
 function notPem(name: string, text: string): string {
   const file = `pass readFileSync('${name}.pem')`;
-  if (text.includes('\0')) return `UTF-16 that was read as UTF-8: ${file}, without an encoding`;
-  return `what a PEM file holds, from -----BEGIN on, not its name: ${file}`;
+  if (text.includes('\0')) return `is UTF-16 that was read as UTF-8: ${file}, without an encoding`;
+  return `must be the content of a PEM file, not its name: ${file}`;
 }
 
 /**

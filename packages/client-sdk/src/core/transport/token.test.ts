@@ -71,7 +71,7 @@ describe('a token', () => {
     token = second;
     await expect(connect()).rejects.toMatchObject({
       code: 'UNAUTHENTICATED',
-      message: 'no node let this client in at 127.0.0.1:7400 (the node refused: the token is not valid)',
+      message: 'no node accepted this client at 127.0.0.1:7400 (the node refused: the token is not valid)',
     });
   });
 

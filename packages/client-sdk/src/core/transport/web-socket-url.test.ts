@@ -17,12 +17,12 @@ describe('a target with URLs', () => {
   });
 
   it.each<[string | ConnectOptions, string]>([
-    [`wss://a/${token}`, 'an address holds no credentials'],
-    ['wss://user:secret@a', 'an address holds no credentials'],
-    ['wss://a?token=secret', 'a cluster is named like'],
+    [`wss://a/${token}`, 'an address must not contain credentials'],
+    ['wss://user:secret@a', 'an address must not contain credentials'],
+    ['wss://a?token=secret', 'the target must look like'],
     [{ nodes: ['wss://a?token=secret'] }, 'without a query'],
-    ['ws://a:70000', 'a URL has the form'],
-    [{ nodes: ['ws://a', 'b:7400'] }, 'either all nodes are URLs, or none'],
+    ['ws://a:70000', 'a URL must have the form'],
+    [{ nodes: ['ws://a', 'b:7400'] }, 'nodes must not mix URLs and addresses'],
     [{ nodes: ['ws://a'], tls: true }, 'ws:// is not encrypted'],
     [{ nodes: ['ws://a'], token }, 'write wss://'],
     [{ nodes: ['ws://localhost.example.com'], token }, 'write wss://'],

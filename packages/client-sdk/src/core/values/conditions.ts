@@ -32,7 +32,7 @@ export function conditionOf(conditions: Conditions, name = 'ifMatch'): ChangeCon
   }
   const version = parseCondition(ifMatch, name);
   if (version.actor.endsWith(absentMark)) return { type: 'absent' };
-  if (ifAbsent) throw new KvError('INVALID_CONDITION', 'a change has ifMatch or ifAbsent, got both');
+  if (ifAbsent) throw new KvError('INVALID_CONDITION', 'a write must have ifMatch or ifAbsent, not both');
   return { type: 'version', version };
 }
 

@@ -39,12 +39,10 @@ export function parseExactly(text: string, bigint: boolean): unknown {
 /** A large number that JavaScript itself wrote is read back as that number. @throws RangeError */
 function needsBigInt(digits: string, bigint: boolean): boolean {
   const number = Number(digits);
-  if (!Number.isFinite(number)) throw new RangeError('a number in it is too large');
+  if (!Number.isFinite(number)) throw new RangeError('a number is too large');
   if (Number.isSafeInteger(number) || !/^-?\d+$/.test(digits)) return false;
   if (bigint || String(number) === digits || BigInt(number) === BigInt(digits)) return bigint;
-  throw new RangeError(
-    'an integer in it would be rounded: open the keyspace with { bigint: true } to have it as a BigInt',
-  );
+  throw new RangeError('an integer would be rounded: open the keyspace with { bigint: true }');
 }
 
 type Fields = Record<string, unknown>;

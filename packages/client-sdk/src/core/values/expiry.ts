@@ -10,7 +10,7 @@ const yearMs = 365 * 86_400_000;
 /** @throws KvError INVALID_TTL */
 export function checkedTtl(ttlMs: number): number {
   if (!(Number.isInteger(ttlMs) && ttlMs >= 0 && ttlMs < 2 ** 48)) {
-    throw wrongNumber('a time to live is a whole number from 1 to 2^48-1 ms, or 0 for ever', ttlMs, 'INVALID_TTL');
+    throw wrongNumber('a time to live must be a whole number from 1 to 2^48-1 ms, or 0 for ever', ttlMs, 'INVALID_TTL');
   }
   // As timestamps, these numbers are the dates from 2023 to 2065. A real duration of that length would be given in whole years.
   if (ttlMs < 1.7e12 || ttlMs >= 3e12 || ttlMs % yearMs === 0) return ttlMs;
@@ -21,10 +21,10 @@ export function checkedTtl(ttlMs: number): number {
 /** Returns `expiresAt` in milliseconds since 1970. @throws KvError INVALID_TTL */
 export function expiresAtMs({ expiresAt, ttlMs }: ExpiryOptions): number | undefined {
   if (expiresAt === undefined) return undefined;
-  if (ttlMs !== undefined) throw new KvError('INVALID_TTL', 'a write has ttlMs or expiresAt, got both');
+  if (ttlMs !== undefined) throw new KvError('INVALID_TTL', 'a write must have ttlMs or expiresAt, not both');
   const ms = isDate(expiresAt) ? expiresAt.getTime() : expiresAt;
   if (Number.isInteger(ms) && ms > 0 && ms < 2 ** 48) return ms;
-  const rule = 'expiresAt is a whole number from 1 to 2^48-1 ms since 1970, or such a Date';
+  const rule = 'expiresAt must be a Date or a whole number from 1 to 2^48-1 ms since 1970';
   if (isDate(expiresAt)) throw new KvError('INVALID_TTL', `${rule}, got ${String(expiresAt)}`);
   throw wrongNumber(rule, ms, 'INVALID_TTL');
 }

@@ -68,7 +68,7 @@ class Search {
     try {
       return this.#lookAt(visit.value, visit);
     } catch (error) {
-      return flaw(`what throws ${String(error)}`);
+      return flaw(`a value that throws ${String(error)}`);
     }
   }
 
@@ -150,7 +150,7 @@ function flaw(what: string, advice?: string): Found {
 }
 
 function bytesInside(bytes: object): Found {
-  return flaw(nameOf(bytes), 'bytes are a value of their own, or base64 text in JSON');
+  return flaw(nameOf(bytes), 'store bytes as the whole value, or as base64');
 }
 
 function adviceFor(tag: string): string | undefined {

@@ -51,7 +51,7 @@ describe('toJson with a value that JSON cannot represent', () => {
     ['Map at tags: store Object.fromEntries(map) or [...map]', { tags: new Map([['a', 1]]) }],
     ['Set: store [...set]', new Set([1])],
     ['Set', runInNewContext('new Set([1])')],
-    ['Buffer at icon: bytes are a value of their own, or base64 text in JSON', { icon: Buffer.from('a') }],
+    ['Buffer at icon: store bytes as the whole value, or as base64', { icon: Buffer.from('a') }],
     ['Float32Array at [0]', [Float32Array.of(1)]],
     ['ArrayBuffer at a', { a: new ArrayBuffer(1) }],
     ['Blob: store await blob.arrayBuffer()', new Blob(['abc'])],
@@ -72,7 +72,7 @@ describe('toJson with a value that JSON cannot represent', () => {
   it('refuses a value that is nested too deeply, or whose toJSON throws', () => {
     expect(refusalOf(nest([], 100_000))).toContain('cannot be written as JSON');
     const failing = { a: { toJSON: () => JSON.parse('}') as unknown } };
-    expect(refusalOf(failing)).toMatch(/got what throws SyntaxError.* at a$/);
+    expect(refusalOf(failing)).toMatch(/got a value that throws SyntaxError.* at a$/);
   });
 
   it.each([
@@ -116,7 +116,7 @@ describe('toJson', () => {
 describe('large numbers in parseJson', () => {
   it('are refused if they would be rounded, and are exact BigInts with bigint: true', () => {
     const text = '{"id": 1318796827993409899, "n": [-9007199254740993], "small": 7}';
-    expect(() => parseJson(text, {})).toThrow('an integer in it would be rounded');
+    expect(() => parseJson(text, {})).toThrow('an integer would be rounded');
     const exact = { id: 1318796827993409899n, n: [-9007199254740993n], small: 7 };
     expect(parseJson(text, { bigint: true })).toEqual(exact);
     expect(toJson(exact, { bigint: true })).toBe(text.replaceAll(' ', ''));

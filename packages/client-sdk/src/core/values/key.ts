@@ -10,9 +10,9 @@ export type Key = string | Uint8Array;
 /** Returns bytes that the caller cannot change any more. @throws KvError KEY_EMPTY, KEY_TOO_LONG, KEY_INVALID */
 export function encodeKey(key: Key): Uint8Array {
   const bytes = bytesOf(key);
-  if (bytes.length === 0) throw new KvError('KEY_EMPTY', `a key has 1 to ${maxKeyBytes} bytes, got none`);
+  if (bytes.length === 0) throw new KvError('KEY_EMPTY', `a key must have 1 to ${maxKeyBytes} bytes, got 0`);
   if (bytes.length <= maxKeyBytes) return typeof key === 'string' ? bytes : new Uint8Array(bytes);
-  throw new KvError('KEY_TOO_LONG', `a key has 1 to ${maxKeyBytes} bytes, got ${bytes.length}`);
+  throw new KvError('KEY_TOO_LONG', `a key must have 1 to ${maxKeyBytes} bytes, got ${bytes.length}`);
 }
 
 /** Unlike a key, a prefix may be empty. @throws KvError KEY_TOO_LONG, KEY_INVALID */
@@ -30,7 +30,7 @@ export function ownKey(key: Key): Key {
 function bytesOf(key: Key): Uint8Array {
   if (typeof key === 'string') return encodeText(key);
   if (isBytes(key)) return key;
-  throw wrongType('a key is text or a Uint8Array', key, 'KEY_INVALID');
+  throw wrongType('a key must be text or a Uint8Array', key, 'KEY_INVALID');
 }
 
 /** Avoids `instanceof`, because a test runner or an iframe has its own `Uint8Array`. */
@@ -56,7 +56,7 @@ export function keyText(key: Key): string {
 /** UTF-8 encoding replaces lone surrogates, so two different keys would silently become one. */
 function encodeText(key: string): Uint8Array {
   if (key.isWellFormed()) return encodeUtf8(key);
-  throw new KvError('KEY_INVALID', 'a key given as text must be well-formed UTF-16, got half a surrogate pair');
+  throw new KvError('KEY_INVALID', 'a key must be well-formed Unicode, got half a surrogate pair');
 }
 
 const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });

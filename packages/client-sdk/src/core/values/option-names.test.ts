@@ -68,7 +68,7 @@ describe('checkOptions', () => {
       }
     }
     expect(() => kv.observe(new Observer())).not.toThrow();
-    expect(() => kv.observe(any(() => 1))).toThrow(/options are an object/);
+    expect(() => kv.observe(any(() => 1))).toThrow(/options must be an object/);
   });
 
   it.each([1000, 'all', null])('refuses %j in place of an options object', async (options) => {
@@ -79,7 +79,7 @@ describe('checkOptions', () => {
 
   it.each([
     [new AbortController(), /pass its signal, { signal: controller.signal }/],
-    [null, /signal is an AbortSignal, got null/],
+    [null, /signal must be an AbortSignal, got null/],
   ])('refuses %o in place of an AbortSignal', async (signal, message) => {
     const error = await cluster.failure(values.get('a', any({ signal })));
     expect(error).toMatchObject({ code: 'INVALID_OPTION', message: expect.stringMatching(message) as string });
@@ -127,12 +127,12 @@ describe('connect', () => {
   });
 
   it.each([
-    [undefined, 'got undefined: is it read from a variable that is not set?'],
+    [undefined, 'got undefined: is a variable unset?'],
     [null, 'got null'],
-    [{}, 'a cluster is named like'],
-    [{ nodes: 'a:1' }, 'nodes is a list such as'],
+    [{}, 'the target must look like'],
+    [{ nodes: 'a:1' }, 'nodes must be a list such as'],
     [{ nodes: [undefined] }, 'got "undefined"'],
-    [{ nodes: ['a'], timeoutMs: '500' }, 'a timeout is'],
+    [{ nodes: ['a'], timeoutMs: '500' }, 'a timeout must be'],
   ])('refuses %j with a message that says what is needed', async (target, message) => {
     const error = await cluster.failure(connect(target));
     expect(error.code).toBe('INVALID_TARGET');

@@ -78,13 +78,13 @@ const units: Readonly<Record<string, string>> = {
 /** @throws KvError INVALID_OPTION */
 export function checkOptions(options: unknown, names: readonly string[] = optionNames.call): void {
   if (typeof options !== 'object' || options === null) {
-    throw wrongType('options are an object such as { timeoutMs: 1000 }', options);
+    throw wrongType('options must be an object such as { timeoutMs: 1000 }', options);
   }
   for (const name of Object.keys(options)) {
     const value = (options as Record<string, unknown>)[name];
     if (value !== undefined && name === 'signal') checkSignal(value);
     // The later checks of each option could not print a symbol.
-    if (typeof value === 'symbol') throw wrongType(`${name} has a wrong type`, value);
+    if (typeof value === 'symbol') throw wrongType(`${name} has the wrong type`, value);
     if (value && callbacks.has(name)) checkFunction(name, value);
     if (value === undefined || names.includes(name)) continue;
     const plain = name.toLowerCase().replace(/[^a-z]/g, '');
@@ -93,7 +93,7 @@ export function checkOptions(options: unknown, names: readonly string[] = option
       meant.find(([pattern, known]) => pattern.test(plain) && names.includes(known))?.[1];
     const unit = guess && units[guess] ? `It counts ${units[guess]}; ` : '';
     const hint = guess ? `did you mean ${guess}? ${unit}` : '';
-    throw new KvError('INVALID_OPTION', `there is no option ${name}: ${hint}there is ${names.join(', ')}`);
+    throw new KvError('INVALID_OPTION', `there is no option ${name}: ${hint}the options are ${names.join(', ')}`);
   }
 }
 
@@ -106,7 +106,7 @@ export function checkArray(given: unknown): void {
 }
 
 export function checkKeyspaceName(name: unknown): void {
-  if (typeof name !== 'string') throw wrongType('the name of a keyspace is text', name, 'INVALID_KEYSPACE');
+  if (typeof name !== 'string') throw wrongType('the name of a keyspace must be text', name, 'INVALID_KEYSPACE');
 }
 
 export function wrongType(rule: string, given: unknown, code: KvErrorCode = 'INVALID_OPTION'): KvError {
@@ -128,5 +128,5 @@ export function checkSignal(given: unknown): void {
   if (typeof aborted === 'boolean') return;
   const found =
     signal === undefined ? kindOf(given) : 'an AbortController: pass its signal, { signal: controller.signal }';
-  throw new KvError('INVALID_OPTION', `signal is an AbortSignal, got ${found}`);
+  throw new KvError('INVALID_OPTION', `signal must be an AbortSignal, got ${found}`);
 }

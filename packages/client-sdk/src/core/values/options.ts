@@ -64,5 +64,5 @@ const maxTimeoutMs = 2 ** 31 - 1;
 /** @throws KvError with this code */
 export function checkTimeout(timeoutMs: number, code: KvErrorCode = 'INVALID_TIMEOUT'): void {
   if (typeof timeoutMs === 'number' && timeoutMs >= 1 && timeoutMs <= maxTimeoutMs) return;
-  throw wrongNumber('a timeout is a number from 1 to 2^31-1 ms', timeoutMs, code);
+  throw wrongNumber('a timeout must be a number from 1 to 2^31-1 ms', timeoutMs, code);
 }

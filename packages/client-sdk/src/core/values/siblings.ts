@@ -44,7 +44,7 @@ export function contextBytes(context: string | undefined): Uint8Array | undefine
   if (context === undefined) return undefined;
   const bytes = typeof context === 'string' ? fromBase64url(context) : undefined;
   if (bytes !== undefined && bytes.length > 0 && bytes.length <= maxContextBytes) return bytes;
-  throw new KvError('INVALID_CONTEXT', 'pass the context that a read of the key returned');
+  throw new KvError('INVALID_CONTEXT', 'context must come unchanged from a read of the key');
 }
 
 /** @throws KvError RESOLVE */

@@ -53,7 +53,7 @@ export function validate<Output>(
 function outputOf<Output>(result: SchemaResult<Output>, value: unknown, subject: string): Output {
   const said: unknown = result;
   if (typeof said !== 'object' || said === null) {
-    throw failed(new TypeError(`a schema judges with an object, got ${typeof said}`));
+    throw failed(new TypeError(`a schema must return an object, got ${typeof said}`));
   }
   if (result.issues === undefined) return result.value;
   const words = wordsIn(value);

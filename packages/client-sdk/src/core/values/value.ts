@@ -111,7 +111,8 @@ function encodeByKind(value: unknown, options: JsonOptions): EncodedValue {
     return { contentType: 'application/json', bytes: encodeUtf8(toJson(value, options)) };
   }
   // UTF-8 encoding would replace a lone surrogate. JSON escapes it, so there it survives.
-  if (!value.isWellFormed()) throw new KvError('INVALID_VALUE', 'text must be well formed, got half a surrogate pair');
+  if (!value.isWellFormed())
+    throw new KvError('INVALID_VALUE', 'text must be well-formed Unicode, got half a surrogate pair');
   return { contentType: 'text/plain; charset=utf-8', bytes: encodeUtf8(value) };
 }
 
@@ -119,14 +120,14 @@ function copied(bytes: Bytes): Uint8Array {
   try {
     return copyOf(bytes);
   } catch (cause) {
-    throw new KvError('INVALID_VALUE', 'the memory of the value was transferred elsewhere', { cause });
+    throw new KvError('INVALID_VALUE', 'the buffer of the value is detached', { cause });
   }
 }
 
 function checkedContentType(contentType: string): string {
-  if (typeof contentType !== 'string') throw wrongType('a content type is text', contentType, 'INVALID_CONTENT_TYPE');
+  if (typeof contentType !== 'string') throw wrongType('contentType must be text', contentType, 'INVALID_CONTENT_TYPE');
   if (/^[\x20-\x7e]+$/.test(contentType) && contentType.length <= maxContentTypeBytes) return contentType;
-  const message = `a content type has 1 to ${maxContentTypeBytes} printable ASCII characters`;
+  const message = `contentType must have 1 to ${maxContentTypeBytes} printable ASCII characters`;
   throw new KvError('INVALID_CONTENT_TYPE', `${message}, got ${JSON.stringify(contentType.slice(0, 200))}`);
 }
 

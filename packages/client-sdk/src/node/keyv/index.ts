@@ -250,7 +250,7 @@ export class KeyvKv extends EventEmitter {
   }
 
   #warnOfSharing(): void {
-    const message = `one KeyvKv serves several namespaces, and cannot always tell which of them calls: ${advice}`;
+    const message = `one KeyvKv serves several namespaces, and cannot always tell which namespace a call belongs to: ${advice}`;
     this.#warn('KV_SHARED_KEYV_STORE', message);
   }
 

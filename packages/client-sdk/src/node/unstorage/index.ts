@@ -25,9 +25,9 @@ export default function kvDriver(driverOptions: KvDriverOptions): Driver {
   checkOptions(driverOptions, optionNames.driver);
   const { keyspace, prefix = '', ttl } = driverOptions;
   if (typeof prefix === 'object' || typeof prefix === 'function' || Number.isNaN(prefix))
-    throw wrongType('prefix is text', prefix);
+    throw wrongType('prefix must be text', prefix);
   if (!['number', 'string'].includes(typeof (ttl || 0)))
-    throw wrongType('ttl is a number of seconds', ttl, 'INVALID_TTL');
+    throw wrongType('ttl must be a number of seconds', ttl, 'INVALID_TTL');
   const keys = new StorageKeys(keyspace, prefix);
   const get = async (key: string): Promise<unknown> => (await keys.values.get(keys.locate(key))) ?? null;
   const set = async (key: string, value: unknown, options: TransactionOptions = {}): Promise<void> => {
