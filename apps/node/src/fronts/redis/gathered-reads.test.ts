@@ -18,7 +18,7 @@ function gathering(answer: (key: Uint8Array) => GetBatchResult[number] = resultF
   return { sizes, read };
 }
 
-it('GatheredReads makes batches of 16 keys for each connection, and leaves a lone key to a get', async () => {
+it('GatheredReads makes batches of 16 keys for each connection, and does not batch a single key', async () => {
   const { sizes, read } = gathering();
   const [first] = await Promise.all([read(20), read(3, { tenant: { owner: 1, connection: 2 } })]);
   expect(first).toEqual(Array.from({ length: 20 }, (_, n) => resultFor(Uint8Array.of(n))));
@@ -37,7 +37,7 @@ it('GatheredReads adds no key to a batch that has begun', async () => {
   expect(sizes).toEqual([2, 3]);
 });
 
-it('GatheredReads pauses after a batch that left most keys to gets', async () => {
+it('GatheredReads stops batching for a while after a batch that served few of its keys', async () => {
   vi.useFakeTimers({ toFake: ['performance'] });
   onTestFinished(() => void vi.useRealTimers());
   const { sizes, read } = gathering(() => undefined);
@@ -48,7 +48,7 @@ it('GatheredReads pauses after a batch that left most keys to gets', async () =>
   expect(sizes).toEqual([2, 4]);
 });
 
-it('GatheredReads repeats a batch after BUSY, and leaves the keys to gets after any other refusal', async () => {
+it('GatheredReads repeats a batch after BUSY, and falls back to single gets after any other refusal', async () => {
   const codes: ('BUSY' | 'KEY_TOO_LONG')[] = ['BUSY', 'KEY_TOO_LONG'];
   const { sizes, read } = gathering(() => {
     throw new RequestError(codes.shift()!, 'refused');

@@ -10,7 +10,7 @@ import { retry } from './retries.ts';
 type GetBatch = (keys: readonly Uint8Array[], options: RequestOptions, maxWaitMs?: number) => Promise<GetBatchResult>;
 
 interface Batch {
-  /** Those of its first read. */
+  /** The options of the first read in the batch. */
   readonly options: RequestOptions;
   readonly keys: Uint8Array[];
   readonly results: Promise<GetBatchResult>;
@@ -23,7 +23,7 @@ const pauseMs = 1000;
 
 export class GatheredReads {
   readonly #getBatch: GetBatch;
-  /** The batch that has not begun, and has room. */
+  /** The batch that still accepts keys: it has not begun, and is not full. */
   #open: Batch | undefined;
   #pausedUntil = Number.NEGATIVE_INFINITY;
 
@@ -33,7 +33,7 @@ export class GatheredReads {
 
   /**
    * Rejects with a ReplyError if the node stays busy.
-   * @param take gets undefined if the key needs a get
+   * @param take receives `undefined` if the caller must read the key with a single get
    */
   read<Result>(
     key: Uint8Array,
@@ -62,7 +62,7 @@ export class GatheredReads {
   }
 }
 
-/** Any other refusal than `BUSY` may concern only one of the keys. */
+/** Falls back to single gets, because a refusal other than `BUSY` may concern only one of the keys. */
 function leaveToGets(error: unknown): GetBatchResult {
   if (error instanceof RequestError && error.code !== 'BUSY') return [];
   throw error;

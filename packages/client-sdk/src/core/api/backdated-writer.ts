@@ -30,7 +30,7 @@ export class BackdatedWriter {
   }
 
   /**
-   * In a last-write-wins keyspace: writes with this version, which no other write of the key may have.
+   * Writes a value with the given version to a last-write-wins keyspace. No other write of the key may have that version.
    * @throws KvError as `set`
    */
   set(key: Uint8Array, value: EncodedValue, version: Version, options: SetOptions): Promise<WriteResult> {

@@ -25,7 +25,7 @@ export function markerOf(store: Store): Uint8Array | undefined {
   return marker.view();
 }
 
-/** No reader may still use a run that was removed before `marker` was taken. */
+/** Call this only when no reader still uses a run that was removed before `marker` was computed. */
 export async function eraseManifest(pass: ErasurePass, marker: Uint8Array | undefined): Promise<void> {
   const { fileSystem, manifest, store, maintenance } = pass.use;
   if (marker !== undefined && (await fileSystem.exists(ERASED_FILE))) {

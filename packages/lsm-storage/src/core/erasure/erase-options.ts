@@ -10,22 +10,22 @@ import type { KeyRange } from '../entries/versioned-entry.ts';
 export interface EraseOptions {
   /** `background`, the default, leaves the disk and the CPU to requests. `full` is as fast as `compact`. */
   readonly pace?: 'background' | 'full' | undefined;
-  /** Resumes an earlier call on this store, also after a restart. Later deletions may then stay. */
+  /** Resumes an earlier call on this store, also after a restart. Data that was deleted after this cut may stay on disk. */
   readonly cut?: ErasureCut | undefined;
-  /** Key ranges without secrets. Their deleted and replaced entries are no reason to rewrite a run. */
+  /** Key ranges that need no erasure. Deleted and replaced entries in these ranges do not cause the rewrite of a run. */
   readonly except?: readonly KeyRange[] | undefined;
   /** The longest wait for readers, checkpoints and kept logs to release old files. Default: 10 seconds. */
   readonly waitMs?: number | undefined;
-  /** Rejects the call with its reason. The finished steps stay. */
+  /** An abort rejects the call with the signal's reason. Finished steps are not undone. */
   readonly signal?: { readonly aborted: boolean; readonly reason?: unknown } | undefined;
-  /** An exception ends the pass, and the call rejects with it. */
+  /** If this callback throws, the pass ends and the call rejects with that error. */
   readonly onProgress?: ((progress: ErasureProgress) => void) | undefined;
 }
 
 /** The point in the order of the writes up to which a pass erases. */
 export interface ErasureCut {
   readonly sequence: number;
-  /** The log segments below this one must go. */
+  /** The pass removes the log segments with lower numbers. */
   readonly segment: number;
 }
 
@@ -52,7 +52,7 @@ export interface ErasureReport {
 /** A reason why deleted data may still be on disk. */
 export interface ErasureObstacle {
   readonly kind: 'no-room' | 'corruption' | 'lost-file' | 'checkpoint' | 'kept-log' | 'reader' | 'not-removed';
-  /** The file or directory, relative to the store's. Empty for `no-room`. */
+  /** The file or directory, relative to the store's directory. Empty for `no-room`. */
   readonly path: string;
   /** Names the cause and the remedy. */
   readonly message: string;

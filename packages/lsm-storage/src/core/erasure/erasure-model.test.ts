@@ -12,7 +12,7 @@ import type { BatchOperation, StorageEngine } from '../index.ts';
 const KEYS = 400;
 const OPTIONS = { memtableBytes: 3000 };
 
-/** Some batches keep to a few keys, so that a merge can leave fragments alone. */
+/** Some batches write only a narrow key range, so that a merge can skip the other fragments. */
 function randomBatch(random: Random, round: number): BatchOperation[] {
   const width = random() < 0.5 ? KEYS : KEYS / 10;
   const start = random() * (KEYS - width);
@@ -28,7 +28,7 @@ async function runSeed(seed: number): Promise<void> {
   const random = seededRandom(seed);
   const contents = new Map<string, string>();
   let scene = await sceneOn(new CrashableFileSystem(), OPTIONS);
-  /** The marks that the files may have after the running pass. */
+  /** The traces of keys and values that may remain in the files after the running pass. */
   let allowed = new Set<string>();
   let round = 0;
   const write = async (engine: StorageEngine): Promise<void> => {

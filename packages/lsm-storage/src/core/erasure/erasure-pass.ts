@@ -28,21 +28,21 @@ export interface ErasureDependencies extends Pick<StoragePorts, 'fileSystem' | '
   readonly assertWritable: () => void;
 }
 
-/** A background pass reads and writes this many bytes per second together, or more if the store is large. */
+/** The lowest rate limit of a background pass, for the sum of its reads and writes. A large store gets a higher limit. */
 const MIN_BYTES_PER_SECOND = 4 * 1024 * 1024;
 /** The time in which a background pass may read and write as many bytes as the store has. */
 const SECONDS_PER_STORE = 12 * 60 * 60;
 /** No garbage is collected during a plan of the pass, so the plan must not fall behind the writes. */
 const BYTES_PER_WRITTEN_BYTE = 2;
-/** A wait checks the signal this often. */
+/** The interval at which a waiting pass checks the abort signal. */
 export const POLL_MS = 250;
-/** A plan goes on while the disk has room for this many fragments. */
+/** A compaction plan continues only while the disk has free space for this many fragments, or for the whole plan. */
 const FRAGMENTS_PER_STEP = 4;
 
 export class ErasurePass {
   readonly use: ErasureDependencies;
   readonly options: ResolvedEraseOptions;
-  /** Says which entries had expired or were released at the call. Later ones are no reason to rewrite a file. */
+  /** Says which entries had expired or could be purged when `erase` was called. Only these entries cause a rewrite. */
   readonly disposal: Disposal;
   cut: ErasureCut | undefined;
   bytesWritten = 0;
@@ -66,7 +66,7 @@ export class ErasurePass {
     this.#pace = pacer(() => (isHurried() ? 0 : this.#backgroundRate()), dependencies.clock);
   }
 
-  /** The disk space that a rewrite may take. The next flush keeps its own. */
+  /** The disk space that a rewrite may use. It excludes the space for the next flush. */
   get roomBytes(): number {
     return Math.max(0, this.use.maintenance.budget.unreservedBytes - this.use.memtableBytes);
   }
@@ -82,7 +82,7 @@ export class ErasurePass {
     if (this.#listenerFailure !== undefined) throw this.#listenerFailure.error;
   }
 
-  /** Begins a step that ends at the share `to` of the whole pass. */
+  /** Begins a step. `to` is the progress of the whole pass, from 0 to 1, at the end of this step. */
   begin(stage: ErasureProgress['stage'], to: number): void {
     this.check();
     this.#stage = stage;
@@ -90,7 +90,7 @@ export class ErasurePass {
     this.report(0);
   }
 
-  /** Takes the finished share of the current step. */
+  /** Converts the progress of the current step into the progress of the pass, and calls `onProgress`. */
   report(shareOfStep: number): void {
     const { from, to } = this.#span;
     const share = (this.#share = Math.max(this.#share, from + (to - from) * Math.min(1, shareOfStep || 0)));
@@ -135,7 +135,7 @@ export class ErasurePass {
   /**
    * Calls `planned` while no compaction runs, and carries out its plan. Returns false if there is no plan. Throws
    * `DISK_FULL` if the plan does not fit on the disk.
-   * @param shareOfStep converts the finished share of the plan
+   * @param shareOfStep converts the progress of the plan into the progress of the step
    */
   async rewrite(
     planned: () => Promise<CompactionPlan | undefined> | CompactionPlan | undefined,
@@ -169,7 +169,7 @@ export class ErasurePass {
     return neededBytes !== undefined;
   }
 
-  /** Throws `DISK_FULL` if the disk has fewer free bytes. */
+  /** Throws `DISK_FULL` if less than `bytes` of disk space is free. */
   assertFree(bytes: number): void {
     const free = this.use.maintenance.budget.unreservedBytes;
     if (bytes <= free) return;

@@ -54,7 +54,7 @@ describe('erase', () => {
     expect([...contentsOf((await sceneOn(disk)).engine)]).toEqual([['a', 'b']]);
   });
 
-  it('removes expired values, and keeps a tombstone with a meta until the rules release it', async () => {
+  it('removes expired values, and keeps a tombstone with metadata until the purge rules allow its removal', async () => {
     let rules: PurgeRule[] = [];
     const purge = { versionAt: { offset: 0, length: 1 }, rules: () => rules };
     const { disk, clock, engine, erase } = await filledScene(300, { purge });
@@ -80,7 +80,7 @@ describe('erase', () => {
     expect(before.filter((name) => !after.includes(name))).toHaveLength(2);
   });
 
-  it('rewrites no file and no manifest for new keys and excepted keys, also after a restart', async () => {
+  it('rewrites no file and no manifest for new keys and keys in `except`, also after a restart', async () => {
     const { disk, engine, erase } = await filledScene();
     await engine.put(bytes('record'), bytes('first'));
     await deleteKeys(engine, everyTenth);
@@ -120,7 +120,7 @@ describe('erase', () => {
     expect(await tracesOn(disk, contentsOf(again.engine))).toEqual([]);
   });
 
-  it('leaves later deletions alone when it resumes at a cut', async () => {
+  it('does not erase later deletions when it resumes from an earlier cut', async () => {
     const { engine, erase } = await filledScene();
     const { cut } = await erase();
     await deleteKeys(engine, everyTenth);
@@ -128,7 +128,7 @@ describe('erase', () => {
     expect(await erase({ cut })).toEqual({ complete: true, heldBy: [], cut, bytesWritten: 0 });
   });
 
-  it('reports its stages in order, with a share that rises to 1', async () => {
+  it('reports its stages in order, with a progress that rises to 1', async () => {
     const { engine, erase } = await filledScene();
     await deleteKeys(engine, everyTenth);
     const reports: ErasureProgress[] = [];
@@ -166,7 +166,7 @@ describe('the pace of erase', () => {
     expect(clock.now() - start).toBeLessThan(1500);
   });
 
-  it('follows the rate of the writes', async () => {
+  it('rises with the write rate', async () => {
     const { clock, engine } = await largeScene();
     const [start, erasing] = [clock.now(), engine.erase()];
     while (clock.sleeping === 0) await isSettled(erasing);
@@ -175,7 +175,7 @@ describe('the pace of erase', () => {
     expect(clock.now() - start).toBeLessThan(600);
   });
 
-  it('rises when a call at full pace waits', async () => {
+  it('rises when another call with the pace `full` is waiting', async () => {
     const { clock, engine, erase } = await largeScene();
     const slow = engine.erase();
     while (clock.sleeping === 0) await isSettled(slow);
@@ -184,7 +184,7 @@ describe('the pace of erase', () => {
     expect(await Promise.all([slow, fast])).toMatchObject([{ complete: true }, { complete: true }]);
   });
 
-  it('lets close cancel the pass', async () => {
+  it('does not keep close() from cancelling the pass', async () => {
     const { clock, engine } = await largeScene();
     const erasing = codeOf(() => engine.erase());
     while (clock.sleeping === 0) await isSettled(erasing);
@@ -253,7 +253,7 @@ describe('the obstacles of erase', () => {
     expect(await erase()).toMatchObject({ complete: false, heldBy: [{ kind: 'corruption', path: file }] });
   });
 
-  it('says that it lacks room, and completes in a fraction of the size of the store', async () => {
+  it('reports no-room on a full disk, and needs only a fraction of the store size as free space', async () => {
     let free = 10_000_000;
     const { disk, engine, erase } = await filledScene(2000, {}, { freeBytes: () => free });
     await deleteKeys(engine, [3, 900, 1800]);

@@ -24,14 +24,14 @@ export interface ErasureSteps {
   eraseManifest(pass: ErasurePass, marker: Uint8Array | undefined): Promise<void>;
 }
 
-/** The obstacles that go without an operator. */
+/** The kinds of obstacles that disappear without an operator's action. */
 const TEMPORARY: ReadonlySet<ErasureObstacle['kind']> = new Set(['reader', 'checkpoint', 'kept-log']);
 /** Most readers end within the first pause. */
 const FIRST_PAUSE_MS = 10;
 const SHARES = { log: 0.02, rewrites: 0.96 };
 
 export class Erasure {
-  /** The simulator replaces single steps, to prove that its checker misses none. */
+  /** The simulator replaces single steps, to prove that its checker detects each skipped step. */
   readonly steps: ErasureSteps = {
     retireLog,
     mergeRuns: mergeOldRuns,

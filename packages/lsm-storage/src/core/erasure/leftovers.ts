@@ -1,4 +1,4 @@
-/** Finds the files that may still hold deleted data after the rewrites. It goes by the directory, and removes what it may. */
+/** Finds the files that may still hold deleted data after the rewrites. It lists the directory, and removes unused files. */
 
 import { isIoError, isShortage, StorageError } from '../base/errors.ts';
 import type { BlockFileName } from '../block-file/block-file.ts';
@@ -20,7 +20,7 @@ import type { ErasurePass } from './erasure-pass.ts';
 /** True for the number of a run or value file that must be gone. */
 export type IsReplaced = (number: number) => boolean;
 
-/** If the result is empty, all removals are durable. */
+/** Returns an obstacle for each file that may hold deleted data. If the result is empty, all removals are durable. */
 export async function findLeftovers(pass: ErasurePass, isReplaced: IsReplaced): Promise<ErasureObstacle[]> {
   const { fileSystem } = pass.use;
   const found = [...(await replacedFiles(pass, isReplaced)), ...(await oldSegments(pass))];
@@ -39,7 +39,7 @@ export async function findLeftovers(pass: ErasurePass, isReplaced: IsReplaced): 
   return found;
 }
 
-/** These include the files that a failed job or a failed removal has left. */
+/** Removes replaced run and value files, also those left by a failed job or removal. Returns an obstacle for each that stays. */
 async function replacedFiles(pass: ErasurePass, isReplaced: IsReplaced): Promise<ErasureObstacle[]> {
   const { fileSystem, store } = pass.use;
   const held = store.heldFiles();

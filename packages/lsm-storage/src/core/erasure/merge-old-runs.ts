@@ -13,7 +13,7 @@ import type { Run } from '../sorted-run/run.ts';
 import type { SortedRun } from '../sorted-run/sorted-run.ts';
 import type { ErasurePass } from './erasure-pass.ts';
 
-/** Larger runs are merged without a search, which would keep the replaced files of other compactions for too long. */
+/** Above this size, runs are merged without a search, because a long search delays the removal of compacted files. */
 const MAX_SEARCHED_BYTES = 256 * 1024 * 1024;
 
 export async function mergeOldRuns(pass: ErasurePass): Promise<void> {
@@ -23,7 +23,7 @@ export async function mergeOldRuns(pass: ErasurePass): Promise<void> {
   const oldest = await version.heldDuring(oldestRunToMerge(pass, oldRuns));
   if (oldest === undefined) return;
   const planned = (): Promise<CompactionPlan | undefined> => planMerge(pass, oldest.description.firstSequence);
-  // On a short disk, each plan takes only some of the runs.
+  // If disk space is low, each plan merges only some of the runs.
   while (await pass.rewrite(planned, (share) => share));
 }
 
@@ -38,7 +38,7 @@ export async function* entriesOf(pass: ErasurePass, file: SortedRun): AsyncGener
   }
 }
 
-/** Returns the oldest run that has an entry to erase, or that a tombstone must reach in order to go. */
+/** Returns the oldest run that has an entry to erase, or that must be merged before a tombstone can be dropped. */
 async function oldestRunToMerge(pass: ErasurePass, runs: readonly Run[]): Promise<Run | undefined> {
   const { reader } = pass.use;
   const [newer, base] = [runs.slice(0, -1), runs.at(-1)];

@@ -7,7 +7,7 @@ import { bytesOf } from '../manifest/run-outline.ts';
 import type { FileGarbage } from '../manifest/value-usage.ts';
 import type { ErasurePass } from './erasure-pass.ts';
 
-/** A batch may have this share of all values. */
+/** One batch may copy this fraction of the bytes of all value files. */
 const VALUES_SHARE = 1 / 16;
 /** Each batch may rewrite all runs, so large runs get larger batches, up to this share of the store. */
 const MAX_STORE_SHARE = 1 / 4;
@@ -33,12 +33,12 @@ function maxBatchBytes(pass: ErasurePass): number {
   const { store, memtableBytes, maintenance } = pass.use;
   const forRuns = Math.min(2 * bytesOf(store.runs), MAX_STORE_SHARE * storeBytesOf(store));
   const efficient = Math.max(memtableBytes, VALUES_SHARE * store.values.bytes, forRuns);
-  // The owner of the store refuses writes when nothing is spare.
+  // Use only half of the spare disk space, because the application refuses writes when that space runs out.
   const affordable = Math.min(pass.roomBytes, maintenance.budget.spareBytes) / 2;
   return Math.min(efficient, affordable, MAX_RELOCATED_PER_FILE * store.current.runFiles().length);
 }
 
-/** Has at least one file. */
+/** Returns the first files whose live bytes fit into `maxBytes`, but at least one file. */
 function firstBatch(files: readonly FileGarbage[], maxBytes: number): FileGarbage[] {
   let sum = 0;
   return files.filter(({ bytes, garbage }, i) => (sum += bytes - garbage) <= maxBytes || i === 0);

@@ -1,5 +1,5 @@
 /**
- * Erases what stays in the oldest run after a merge: expired values, tombstones that may go, and the deleted keys that
+ * Erases the data that a merge leaves in the oldest run: expired values, purgeable tombstones, and the deleted keys that
  * are bounds of fragments. Each plan has one file, so other compactions run in between.
  */
 
@@ -24,7 +24,7 @@ function oldestFiles(store: Store): readonly SortedRun[] {
 
 async function disposeOfEntries(pass: ErasurePass): Promise<void> {
   const { store } = pass.use;
-  // A compaction that begins from now on disposes of the entries itself.
+  // A compaction that begins from now on drops the expired and purgeable entries itself.
   const end = store.nextFileNumber;
   const examined = new Set<SortedRun>();
   for (;;) {
@@ -81,7 +81,7 @@ async function replaceDeletedBounds(pass: ErasurePass): Promise<void> {
 
 interface Fragment {
   readonly file: SortedRun;
-  /** The bounds of its window that are no stored keys. */
+  /** The bounds of the file's window that are not keys of stored entries. */
   readonly deletedBounds: readonly string[];
   /** A window whose bounds are stored keys. */
   readonly window: KeyRange;

@@ -1,4 +1,4 @@
-/** `POST` and `GET /v1/cluster/erasure`: the cluster erases deleted values from its files now, instead of in its own time. */
+/** `POST` and `GET /v1/cluster/erasure`: starts an erasure of deleted values ahead of schedule, and reports its progress. */
 import type { HttpBindings } from '@hono/node-server';
 import type { ClusterNode } from '@kv/cluster-node';
 import type { Hono } from 'hono';
