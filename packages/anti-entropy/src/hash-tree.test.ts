@@ -157,6 +157,6 @@ describe('the bytes of a tree', () => {
     tree.replace(Uint8Array.of(1), undefined, Uint8Array.of(2));
     const whole = tree.toBytes();
     const wrong = [Uint8Array.of(...whole, 0), ...Array.from(whole, (_, length) => whole.subarray(0, length))];
-    for (const each of wrong) expect(() => HashTree.fromBytes(each)).toThrow('are no hash tree');
+    for (const each of wrong) expect(() => HashTree.fromBytes(each)).toThrow('are not a serialized hash tree');
   });
 });

@@ -45,7 +45,8 @@ export class HashTree {
 
   /** The tree that {@link toBytes} wrote. @throws AntiEntropyError INVALID_OPTION for bytes that are no tree */
   static fromBytes(bytes: Uint8Array): HashTree {
-    const malformed = () => new AntiEntropyError('INVALID_OPTION', `these ${bytes.length} bytes are no hash tree`);
+    const malformed = () =>
+      new AntiEntropyError('INVALID_OPTION', `these ${bytes.length} bytes are not a serialized hash tree`);
     if (bytes.length < headBytes) throw malformed();
     const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
     const tree = new HashTree({ levels: view.getUint8(0) });

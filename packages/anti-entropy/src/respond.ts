@@ -25,7 +25,7 @@ export function compareWith(request: CompareRequest, tree: HashTree): CompareRes
   checkNodes(request, tree.levels);
   const { level, nodes, hashes } = request;
   const expected = nodes.length * hashBytes;
-  if (hashes.length !== expected) throw invalid(`${expected} bytes of hashes were needed, got ${hashes.length}`);
+  if (hashes.length !== expected) throw invalid(`hashes must have ${expected} bytes, got ${hashes.length}`);
   const differing = level > tree.levels ? [] : tree.differing(level, nodes, hashes);
   return { type: 'compared', levels: tree.levels, differing };
 }
@@ -38,7 +38,7 @@ export function queryOf(request: ListRequest, tree: HashTree): Query {
   checkNodes(request, tree.levels);
   const { level, nodes, after, through, limit } = request;
   if (!(Number.isInteger(limit) && limit >= 1 && limit <= exchangeLimits.entries)) {
-    throw invalid(`a limit of 1 to ${exchangeLimits.entries} entries was needed, got ${limit}`);
+    throw invalid(`limit must be 1 to ${exchangeLimits.entries} entries, got ${limit}`);
   }
   return { includes: keysBelow(level, nodes), after, through, limit };
 }
@@ -46,15 +46,15 @@ export function queryOf(request: ListRequest, tree: HashTree): Query {
 function checkNodes({ level, nodes, type }: ExchangeRequest, levels: number): void {
   const max = type === 'compare' ? Number.POSITIVE_INFINITY : levels;
   if (!(Number.isInteger(level) && level >= 1 && level <= Math.min(max, 5))) {
-    throw invalid(`a level of 1 to ${Math.min(max, 5)} was needed, got ${level}`);
+    throw invalid(`level must be 1 to ${Math.min(max, 5)}, got ${level}`);
   }
   if (nodes.length < 1 || nodes.length > exchangeLimits.nodes) {
-    throw invalid(`1 to ${exchangeLimits.nodes} nodes were needed, got ${nodes.length}`);
+    throw invalid(`a request must name 1 to ${exchangeLimits.nodes} tree nodes, got ${nodes.length}`);
   }
   let last = -1;
   for (const node of nodes) {
     if (!(Number.isInteger(node) && node > last && node < nodesOf(level))) {
-      throw invalid(`nodes below ${nodesOf(level)} in ascending order were needed, got ${node} behind ${last}`);
+      throw invalid(`tree nodes must be ascending and below ${nodesOf(level)}, got ${node} after ${last}`);
     }
     last = node;
   }

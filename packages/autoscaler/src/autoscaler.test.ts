@@ -124,7 +124,7 @@ describe('is held back', () => {
     expect(full.run(hour, () => ({ operations: 9000 }))).toEqual({
       members: 6,
       rule: 'bounds',
-      because: '1500 operations a second for each node, above the target of 300 for 60 s, but 6 nodes are the most',
+      because: '1500 operations a second for each node, above the target of 300 for 60 s, but the maximum is 6 nodes',
     });
     const small = new Cluster(1, bounds);
     expect(small.run(1, () => idle)).toMatchObject({ members: 3, rule: 'bounds' });
@@ -197,7 +197,7 @@ it.each([
   [{ minMembers: 1, maxMembers: 3, operations: 0 }, 'operations must be above 0'],
   [{ minMembers: 1, maxMembers: 3, outAfterMs: Number.NaN }, 'outAfterMs must be above 0'],
   [{ minMembers: 1, maxMembers: 3, outAfterMs: 600_000, inAfterMs: 300_000 }, 'at least the delay before adding'],
-  [{ minMembers: 1, maxMembers: 3, loop: Infinity, disk: Infinity }, 'a target'],
+  [{ minMembers: 1, maxMembers: 3, loop: Infinity, disk: Infinity }, 'a finite target'],
 ])('refuses options that cannot work: %o', (options, message) => {
   expect(() => new Autoscaler(options)).toThrow(message);
 });

@@ -86,7 +86,10 @@ export class DataCentresPolicy {
     const members = plannedMembers(situation);
     const [busiest] = wishes;
     const idlestFirst = wishes.toReversed();
-    const bounded = { rule: 'bounds', because: `there are to be ${min} to ${max} nodes, not ${members}` } as const;
+    const bounded = {
+      rule: 'bounds',
+      because: `the cluster must have ${min} to ${max} nodes, not ${members}`,
+    } as const;
     if (busiest === undefined) return { ...bounded, members };
     const wanted = Math.min(max, members + busiest.change);
     // A member that is down may only be restarting.
@@ -105,7 +108,7 @@ export class DataCentresPolicy {
     const spare = mayShrink && members > min ? idlestFirst.filter((wish) => wish.change < 0) : [];
     if (spare[0] !== undefined) return { ...told(spare[0]), members: members - 1, dataCentres: namesOf(spare) };
     if (busiest.change > 0)
-      return { members, rule: 'bounds', because: `${told(busiest).because}, but ${max} nodes are the most` };
+      return { members, rule: 'bounds', because: `${told(busiest).because}, but the maximum is ${max} nodes` };
     if (change !== undefined) return { members, rule: 'waits', because: change };
     const hold = holdOf(wishes, members <= min ? min : undefined);
     if (busiest.change < 0)

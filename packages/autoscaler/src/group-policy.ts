@@ -106,7 +106,7 @@ export class GroupPolicy {
     // A change ends before the next member leaves.
     const most = change === undefined ? maxMembers : Math.max(maxMembers, placement.members);
     const allowed = Math.min(most, Math.max(minMembers, members));
-    const because = `there are to be ${minMembers} to ${maxMembers} nodes, not ${members}`;
+    const because = `the cluster must have ${minMembers} to ${maxMembers} nodes, not ${members}`;
     const bounded = { members: allowed, rule: 'bounds', because } as const;
     if (down === 0 && allowed !== members) return bounded;
     const wish = this.#grow.decide(group);
@@ -119,7 +119,7 @@ export class GroupPolicy {
       return stay(group, { by: 'delay', because: 'a node that is down may return', forMs: missingInMs });
     const enough = Math.max(minMembers, placement.members);
     if (enough < members && this.#grow.needlessMs >= options.inAfterMs)
-      return { members: enough, rule: 'spare', because: 'the load has gone before the wanted servers came' };
+      return { members: enough, rule: 'spare', because: 'the load fell before the requested servers joined' };
     if (change !== undefined) return { members, rule: 'waits', because: change };
     if (members <= minMembers) {
       const isRaised = minMembers > (situation.bounds ?? options).minMembers;
@@ -148,7 +148,7 @@ function atMost(wish: Decision, members: number, maxMembers: number): Decision {
   if (wish.members <= maxMembers) return wish;
   const needed = wish.members;
   if (members < maxMembers) return { ...wish, members: maxMembers, needed };
-  return { members, rule: 'bounds', because: `${wish.because}, but ${maxMembers} nodes are the most`, needed };
+  return { members, rule: 'bounds', because: `${wish.because}, but the maximum is ${maxMembers} nodes`, needed };
 }
 
 function stay(group: Group, hold: Hold): Decision {

@@ -48,7 +48,7 @@ export function settle(options: AutoscalerConfig): Settled {
   const settled: Settled = { ...options, ...defaults, ...Object.fromEntries(given), ...delays };
   checkBounds(settled);
   if (!measures.some((name) => Number.isFinite(optional.includes(name) ? options[name] : settled[name])))
-    throw new RangeError('needed a target for some measure');
+    throw new RangeError('the options must set a finite target for at least one measure');
   const delay = isOutGiven ? 'outAfterMs' : 'inAfterMs';
   const wrong = ([...measures, delay] as const).find((name) => !(settled[name] > 0));
   if (wrong !== undefined) throw new RangeError(`${wrong} must be above 0, got ${settled[wrong]}`);

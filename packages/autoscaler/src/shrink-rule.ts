@@ -104,7 +104,7 @@ export class ShrinkRule {
       const because = `the highest load of the last three days needed ${floor.members} nodes`;
       return { by: 'floor', because, forMs: Math.max(floor.forMs, slots * slotMs) };
     }
-    if (!Number.isFinite(slots)) return { by: 'delay', because: 'the options let no node leave' };
+    if (!Number.isFinite(slots)) return { by: 'delay', because: 'the options do not allow the removal of nodes' };
     return { by: 'delay', because: `${left} nodes must be enough for ${delay} first`, forMs: slots * slotMs };
   }
 

@@ -215,7 +215,7 @@ describe('the option maxMessageBytes', () => {
   });
 
   it("is rejected if the member's own state does not fit, as measured by sizeOf", () => {
-    expect(() => newGossiper({ maxMessageBytes: 100 })).toThrow('option maxMessageBytes needs room');
+    expect(() => newGossiper({ maxMessageBytes: 100 })).toThrow('option maxMessageBytes must be large enough');
     const options = { id: 'a', clusterId: 'c1', address: 'a:1', generation: 1, maxMessageBytes: 100 };
     expect(new Gossiper({ random: new SeededRandom(1), sizeOf: () => 100 }, options).id).toBe('a');
   });

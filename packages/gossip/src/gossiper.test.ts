@@ -220,7 +220,7 @@ describe("a Gossiper's own state", () => {
 
   it('setStatus() rejects left, and setAddress() rejects an empty address', () => {
     const a = newGossiper('a');
-    expect(() => a.setStatus('left' as 'normal')).toThrow('status needs joining, normal or leaving, got left');
+    expect(() => a.setStatus('left' as 'normal')).toThrow('status must be joining, normal or leaving, got left');
     expect(() => a.setAddress('')).toThrow(expect.objectContaining({ code: 'INVALID_ARGUMENT' }));
   });
 });
@@ -306,7 +306,7 @@ describe('Gossiper', () => {
     const a = newGossiper('a', { seeds: ['b:1'] });
     a.setSeeds(['c:1']);
     expect(sent(a.tick(1000)).map(({ address }) => address)).toEqual(['c:1']);
-    expect(() => a.setSeeds([''])).toThrow('option seeds needs well-formed text');
+    expect(() => a.setSeeds([''])).toThrow('option seeds must be well-formed text');
   });
 
   it('counts rounds, messages, pauses and refusals', () => {

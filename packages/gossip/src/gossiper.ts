@@ -89,7 +89,11 @@ export class Gossiper {
     if (
       !this.#sizeLimit.allows({ ...this.#head(), type: 'gossip-ack', digests: [], states: [this.#membership.self] })
     ) {
-      throw invalid('maxMessageBytes', 'room for a message with the state of this member', options.maxMessageBytes);
+      throw invalid(
+        'maxMessageBytes',
+        'large enough for a message with the state of this member',
+        options.maxMessageBytes,
+      );
     }
   }
 
@@ -191,7 +195,7 @@ export class Gossiper {
   /** Sets this member's status, which spreads from the next round on. Does nothing once it has left or is silent. */
   setStatus(status: Exclude<MemberStatus, 'left'>): void {
     if (!isMemberStatus(status) || (status as MemberStatus) === 'left') {
-      throw new GossipError('INVALID_ARGUMENT', `status needs joining, normal or leaving, got ${String(status)}`);
+      throw new GossipError('INVALID_ARGUMENT', `status must be joining, normal or leaving, got ${String(status)}`);
     }
     if (this.#activity === 'gossiping' && status !== this.#membership.self.status) {
       this.#renewSelf({ status });
@@ -201,7 +205,7 @@ export class Gossiper {
   /** Sets this member's address, which spreads from the next round on. Does nothing once it has left or is silent. */
   setAddress(address: string): void {
     if (!isBoundedText(address, gossipLimits.addressBytes)) {
-      throw new GossipError('INVALID_ARGUMENT', `address needs text of 1 to ${gossipLimits.addressBytes} bytes`);
+      throw new GossipError('INVALID_ARGUMENT', `address must be text of 1 to ${gossipLimits.addressBytes} bytes`);
     }
     if (this.#activity === 'gossiping' && address !== this.#membership.self.address) {
       this.#renewSelf({ address });
@@ -231,10 +235,13 @@ export class Gossiper {
   forget(id: string, throughGeneration?: number): GossipEffect[] {
     const generation = throughGeneration ?? 0;
     if (id === this.id || !isBoundedText(id, gossipLimits.idBytes)) {
-      throw new GossipError('INVALID_ARGUMENT', 'forget needs the id of another member');
+      throw new GossipError('INVALID_ARGUMENT', 'the id to forget must be the id of another member');
     }
     if (!Number.isSafeInteger(generation) || generation < 0) {
-      throw new GossipError('INVALID_ARGUMENT', `forget needs a generation from 0 to 2^53 - 1, got ${generation}`);
+      throw new GossipError(
+        'INVALID_ARGUMENT',
+        `throughGeneration must be an integer from 0 to 2^53 - 1, got ${generation}`,
+      );
     }
     if (this.#activity === 'silent') return [];
     const known = this.#membership.record(id) ?? this.#membership.expired.get(id);

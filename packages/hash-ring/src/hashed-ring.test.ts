@@ -38,7 +38,9 @@ describe('hashedRing()', () => {
   it('takes vnodesPerServer or vnodesPerWeight, but not both', () => {
     const servers = numbered(3);
     expect(hashedRing({ servers, vnodesPerServer: 100 }).toJSON()).toEqual(hashedRing({ servers }).toJSON());
-    expect(() => hashedRing({ servers, vnodesPerServer: 1, vnodesPerWeight: 1 })).toThrow('exclude each other');
+    expect(() => hashedRing({ servers, vnodesPerServer: 1, vnodesPerWeight: 1 })).toThrow(
+      'only one of vnodesPerWeight and vnodesPerServer',
+    );
     expect(() => hashedRing({ servers, vnodesPerServer: NaN })).toThrow('vnodesPerServer must be a number > 0');
   });
 

@@ -37,7 +37,10 @@ export function hashedRing(options: HashedRingOptions): Ring {
   const total = vnodes.reduce((sum, count) => sum + count, 0);
   if (total > maxVnodes) {
     const advice = 'ask for fewer, or make the weights relative with vnodesPerServer: 100';
-    throw new RingError('INVALID_PARTITIONS', `a ring has at most ${maxVnodes} virtual nodes, got ${total}: ${advice}`);
+    throw new RingError(
+      'INVALID_PARTITIONS',
+      `a ring must have at most ${maxVnodes} virtual nodes, got ${total}: ${advice}`,
+    );
   }
   const ownerByToken = new Map<number, number>();
   servers.forEach(({ id }, index) => {
@@ -63,7 +66,7 @@ function exactVnodes(servers: readonly Server[], options: HashedRingOptions): nu
   }
   checkVnodes('vnodesPerServer', vnodesPerServer);
   if (options.vnodesPerWeight !== undefined) {
-    throw new RingError('INVALID_PARTITIONS', 'vnodesPerWeight and vnodesPerServer exclude each other, got both');
+    throw new RingError('INVALID_PARTITIONS', 'only one of vnodesPerWeight and vnodesPerServer must be set, got both');
   }
   // Dividing by the largest weight keeps the sum finite, and makes equal weights exactly 1.
   const largest = servers.reduce((most, { weight }) => Math.max(most, weight), 0);

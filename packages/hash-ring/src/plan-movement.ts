@@ -37,7 +37,10 @@ export function planMovement(from: Ring, to: Ring, copies: Copies): MovementPlan
   checkRing('to', to);
   if (from.equal !== to.equal || (from.equal && from.partitions !== to.partitions)) {
     const kind = (ring: Ring): string => `${ring.partitions} ${ring.equal ? 'equal' : 'hashed'} partitions`;
-    throw new RingError('RINGS_DIFFER', `both rings must be cut alike, got ${kind(from)} and ${kind(to)}`);
+    throw new RingError(
+      'RINGS_DIFFER',
+      `both rings must be hashed, or have the same number of equal partitions, got ${kind(from)} and ${kind(to)}`,
+    );
   }
   const moves: CopyMove[] = [];
   const perServer = new Map<string, { incoming: number; outgoing: number }>();

@@ -31,12 +31,15 @@ export function ringOf(first: StoredRing | readonly Server[], second?: HashFunct
 function restore(stored: StoredRing, hash: HashFunction | undefined): Ring {
   const { kind, customHash = false } = stored;
   if (kind !== 'equal' && kind !== 'hashed') {
-    throw wrongType("a stored ring is the parsed JSON of a ring, and has the kind 'equal' or 'hashed'", kind);
+    throw wrongType("a stored ring must be the parsed JSON of a ring, with the kind 'equal' or 'hashed'", kind);
   }
   const { servers, owners } = orderedTable(stored.servers, stored.owners);
   const { partitions = owners.length } = stored;
   if (partitions !== owners.length) {
-    throw new RingError('INVALID_OWNERS', `${String(partitions)} partitions need as many owners, got ${owners.length}`);
+    throw new RingError(
+      'INVALID_OWNERS',
+      `owners must have one entry for each of the ${String(partitions)} partitions, got ${owners.length}`,
+    );
   }
   if (customHash && typeof hash !== 'function') {
     throw wrongType('this ring was made with a custom hash, which must be the second argument', hash);
@@ -92,5 +95,8 @@ function checkedTokens(given: ArrayLike<number> | undefined, partitions: number)
   const isInPlace = (token: number, index: number): boolean =>
     token === given?.[index] && token > (tokens[index - 1] ?? -1);
   if (given?.length === partitions && tokens.every(isInPlace)) return tokens;
-  throw new RingError('INVALID_PARTITIONS', `a hashed ring of ${partitions} partitions needs as many ascending tokens`);
+  throw new RingError(
+    'INVALID_PARTITIONS',
+    `a hashed ring of ${partitions} partitions must have ${partitions} ascending tokens`,
+  );
 }

@@ -88,7 +88,7 @@ describe('kv status', () => {
   });
 
   it('says why the node refuses, where the client can connect', async () => {
-    const detail = 'token abcdefgh (web) may not see how the cluster is';
+    const detail = 'token abcdefgh (web) may not see the status of the cluster';
     nodesThat(() => ({ status: 403, body: { detail } }));
     vi.doMock('@kv/client-sdk', () => ({ connect: async () => ({ close: async () => undefined }) }));
     await expect(kv('status')).rejects.toThrow(detail);

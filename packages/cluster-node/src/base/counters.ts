@@ -62,8 +62,14 @@ export const countedBy = {
     'confirmed',
   ],
   exchangesFailed: ['kv_exchanges_total', '', 'failed'],
-  exchangeRepairsSent: ['kv_exchange_repairs_sent_total', 'Records that other owners lacked.'],
-  exchangeRepairsFetched: ['kv_exchange_repairs_fetched_total', 'Records that this node lacked.'],
+  exchangeRepairsSent: [
+    'kv_exchange_repairs_sent_total',
+    'Records that anti-entropy found missing or outdated on other owners.',
+  ],
+  exchangeRepairsFetched: [
+    'kv_exchange_repairs_fetched_total',
+    'Records that anti-entropy found missing or outdated on this node.',
+  ],
   hintsKept: ['kv_hints_kept_total', 'Hints kept here for owners that were away.'],
   hintsReplayed: ['kv_hints_replayed_total', 'Hints handed over to their owners.'],
   hintsDropped: ['kv_hints_dropped_total', 'Hints refused, or removed before their owner had them, by owner.'],
@@ -80,9 +86,12 @@ export const countedBy = {
   replicaReads: ['kv_replica_reads_total', 'Reads served as a replica.'],
   replicaWrites: ['kv_replica_writes_total', 'Writes served as a replica.'],
   replicaScans: ['kv_replica_scans_total', 'Scans of partitions served as a replica.'],
-  acceptorPrepares: ['kv_acceptor_prepares_total', 'Promises asked of this node.'],
-  acceptorAccepts: ['kv_acceptor_accepts_total', 'Values offered to this node to accept.'],
-  acceptorQueries: ['kv_acceptor_queries_total', 'Queries of what this node accepted.'],
+  acceptorPrepares: [
+    'kv_acceptor_prepares_total',
+    'Prepare requests for keys of strong keyspaces served as a replica.',
+  ],
+  acceptorAccepts: ['kv_acceptor_accepts_total', 'Accept requests for keys of strong keyspaces served as a replica.'],
+  acceptorQueries: ['kv_acceptor_queries_total', 'Queries for the accepted value of a strong key served as a replica.'],
   replicaRefusals: ['kv_replica_refusals_total', 'Requests of other nodes that were refused.'],
   diskFullRefusals: [
     'kv_disk_full_refusals_total',
@@ -97,7 +106,7 @@ export const countedBy = {
   watermarksHeldBack: ['kv_purge_rounds_total', '', 'held-back'],
   writesBelowWatermark: [
     'kv_writes_below_watermark_total',
-    'Writes refused because what they wrote may have been deleted and purged since.',
+    'Writes refused as too old: their key may have been deleted and purged since.',
   ],
   damagedReads: ['kv_damaged_reads_total', "Failed reads of this node's own storage."],
   scrubPasses: ['kv_scrub_passes_total', 'Whole passes in which this node verified all its files.'],

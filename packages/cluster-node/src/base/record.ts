@@ -84,7 +84,8 @@ export function unpackValue(
   pool?: FramePool,
 ): Uint8Array {
   if (used === valueCodecs.plain) return bytes;
-  if (used !== codec.id) throw new TypeError(`a value is stored with codec ${used}, known is ${codec.id}`);
+  if (used !== codec.id)
+    throw new TypeError(`a value is stored with codec ${used}, but this node reads only codec ${codec.id}`);
   const value = pool?.take(rawLength) ?? new Uint8Array(rawLength);
   const length = codec.decompress(bytes, value);
   if (length !== value.length) throw new TypeError(`a value of ${value.length} bytes decompressed to ${length}`);
@@ -104,7 +105,7 @@ export function tombstoneRecord(version: Version): StoredRecord {
 export function openRecord(record: StoredRecord, codec: Codec, nowMs: number): OpenedValue | undefined {
   const meta = decodeRecordMeta(record.meta);
   if (meta.kind === 'tombstone') return undefined;
-  if (meta.kind !== 'value') throw new TypeError(`a ${meta.kind} is no value`);
+  if (meta.kind !== 'value') throw new TypeError(`the record must be a value, got a ${meta.kind}`);
   if (isPast(meta.deadline, nowMs) || isDropped(record)) return undefined;
   const value = unpackValue({ codec: meta.codec, rawLength: meta.rawLength, bytes: record.value }, codec);
   return { meta: { ...meta, codec: valueCodecs.plain }, value };

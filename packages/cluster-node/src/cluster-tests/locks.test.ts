@@ -70,7 +70,7 @@ it('is not given out by a member that has heard no other clock', async () => {
   for (const member of [a, b, c]) await cluster.stop(member);
   await cluster.restart(b);
   await cluster.elapseUntil(() => b.node!.ready);
-  await expect(take(b)).rejects.toThrow('has heard the clocks of too few others');
+  await expect(take(b)).rejects.toThrow('has compared its clock with too few other nodes');
 });
 
 it('is not given out within its time to live after a restore', async () => {

@@ -191,7 +191,8 @@ export class Coordinator {
       const requestContext = this.#writeContext(options, 'strong', refused);
       const changes = given.map((change) => {
         const request = changeRequest(change, options);
-        if (writesLock(request)) throw new RequestError('NOT_SUPPORTED', 'a lock needs a request of its own');
+        if (writesLock(request))
+          throw new RequestError('NOT_SUPPORTED', 'a lock must be written in a separate request');
         const planned = planChange(this.#dependencies, request, requestContext.plan.keyspace, requestContext.nowMs);
         if (forwardedBy === undefined) admitStamp(clocks, change.operation);
         return { ...planned, operation: change.operation };
@@ -237,7 +238,7 @@ export class Coordinator {
     const plan = this.#planDot(keyspaceId, message);
     const { number: w } = unpackQuorum(message.w);
     const maxW = plan.keyspace.replicas;
-    if (w < 1 || w > maxW) return reply(refusal('MALFORMED', `w is 1 to ${maxW}, got ${w}`));
+    if (w < 1 || w > maxW) return reply(refusal('MALFORMED', `w must be 1 to ${maxW}, got ${w}`));
     // After replanning, the key may have more copies. A write that needed a majority then needs a majority of those.
     const isMajority = w >= majority(plan.replicas.length);
     const planAgain = (): RequestPlan => this.#planDot(keyspaceId, message, isMajority);

@@ -95,11 +95,15 @@ function holdOff(parts: Parts, from: string, frame: TracedFrame): void {
   const { header, message } = frame;
   if (isReply(message))
     parts.peers.receiveReply(from, header.operationId, message.type === 'error' ? message : tooEarly);
-  else decline(parts, from, frame, 'this node has not heard yet what the sender remembers of it');
+  else
+    decline(parts, from, frame, 'this node has not yet checked with the sender that its own data directory is current');
 }
 
 /** Fails a call whose reply does not count. The member may still have executed the request. */
-const tooEarly = refusal('NOT_GREETED', 'it has not said yet what it remembers of this node');
+const tooEarly = refusal(
+  'NOT_GREETED',
+  'the other node has not yet confirmed that the data directory of this node is current',
+);
 
 /**
  * Sends the topology to a former member, which may not know that it has left, and stops once it does. Its requests are
@@ -116,7 +120,7 @@ function dismiss(parts: Parts, former: string, frame: TracedFrame): void {
 }
 
 /** Fails a call whose reply does not count. The former member may still have executed the request. */
-const notCounted = refusal('NOT_A_MEMBER', 'it has left the cluster');
+const notCounted = refusal('NOT_A_MEMBER', 'the other node has left the cluster');
 
 /** Relays a write to the other owners in this data centre, and serves it as if its coordinator had sent it. */
 function relay(parts: Parts, frame: TracedFrame, { coordinator, others, ...write }: RelayedWrite): void {
@@ -160,4 +164,4 @@ function reply(parts: Parts, to: string, operationId: number, answer: Message, r
 
 const expiredRefusal = refusal(expired.code, expired.message);
 const swamped = refusal(busy, 'this node is far behind with its work');
-const sendQueueFull = refusal(busy, 'too much waits to be sent to this node already');
+const sendQueueFull = refusal(busy, 'the send queue to the requesting node is full');

@@ -34,5 +34,5 @@ export function replyWithRead(
 function refusalFor({ failures }: ReadReplyParts, error: unknown): Refusal {
   if (isDroppedRead(error)) return refusal(busy, "this node's disk is too busy to answer in time");
   failures.readFailed(error);
-  return refusal('STORAGE_DAMAGED', 'this node could not read what it stores of this');
+  return refusal('STORAGE_DAMAGED', 'this node could not read the requested data from its storage');
 }

@@ -89,7 +89,11 @@ function validate(
     return refusal('NOT_AN_OWNER', `this node does not own the keys of partition ${partition} that it was asked for`);
   }
   const kind = kindOf(keyspace);
-  if (!kinds.includes(kind)) return refusal(otherwise, `keyspace ${keyspace.name} is ${kind}, ${message.type} is not`);
+  if (!kinds.includes(kind))
+    return refusal(
+      otherwise,
+      `keyspace ${keyspace.name} is of the kind ${kind}, which does not support ${message.type}`,
+    );
   if (!isInPartition) return refusal('MALFORMED', `the key is not in partition ${partition}`);
   const meta = 'meta' in message ? message.meta : message.type === 'accept' ? recordMetaIn(message.value) : undefined;
   if (meta !== undefined && !(isRecordMeta(meta) && isSiblingSetMeta(meta) === (kind === 'siblings'))) {

@@ -90,7 +90,7 @@ function decodeStored(meta: Uint8Array, valueOf: () => Uint8Array | undefined): 
 function encodeWithinLimit(set: SiblingSet<SiblingValue>): StoredRecord {
   const record = orDecline('SIBLINGS_TOO_LARGE', () => encodeSiblings(set));
   if (record.value.length <= maxSetBytes) return record;
-  const message = `a key's siblings have at most ${maxSetBytes} bytes, got ${record.value.length}`;
+  const message = `a key's siblings must have at most ${maxSetBytes} bytes, got ${record.value.length}`;
   throw new Declined({ type: 'error', code: 'SIBLINGS_TOO_LARGE', message });
 }
 

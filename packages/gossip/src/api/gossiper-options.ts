@@ -117,7 +117,11 @@ function checkIdentity(options: ResolvedOptions): void {
     requireText('forgotten', member.id, gossipLimits.idBytes);
     requireNumber('forgotten', member.generation, { min: 0, integer: true });
     if (member.id === options.id && member.generation >= options.generation) {
-      throw invalid('generation', `more than ${member.generation}, which was forgotten`, options.generation);
+      throw invalid(
+        'generation',
+        `more than ${member.generation}, the forgotten generation of this member`,
+        options.generation,
+      );
     }
   }
 }
@@ -168,5 +172,5 @@ function requireNumber(name: string, value: number, range: NumberRange): void {
 
 export function invalid(name: string, needed: string, got: unknown): GossipError {
   const shown = typeof got === 'string' ? JSON.stringify(got.slice(0, 80)) : String(got);
-  return new GossipError('INVALID_OPTION', `option ${name} needs ${needed}, got ${shown}`);
+  return new GossipError('INVALID_OPTION', `option ${name} must be ${needed}, got ${shown}`);
 }

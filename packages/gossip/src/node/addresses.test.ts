@@ -57,7 +57,7 @@ describe('a member that listens on all interfaces', () => {
 
   it('throws if the machine has several external addresses, or no external address', () => {
     expect(() => onlyOuterAddress(machine('10.0.0.5', '172.17.0.1'), 4)).toThrow(/advertise.*10.0.0.5, 172.17.0.1/);
-    expect(() => onlyOuterAddress(machine(), 4)).toThrow('no outer IPv4 address');
+    expect(() => onlyOuterAddress(machine(), 4)).toThrow('no external IPv4 address');
   });
 });
 

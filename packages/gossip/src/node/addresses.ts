@@ -83,7 +83,7 @@ export function reachableAddress(found: readonly string[], ownIp: string, interf
 export function onlyOuterAddress(interfaces: Interfaces, family: number): string {
   const [only, ...more] = outerAddresses(interfaces, family);
   if (only !== undefined && more.length === 0) return only;
-  const found = only === undefined ? `no outer IPv${family} address` : `the addresses ${[only, ...more].join(', ')}`;
+  const found = only === undefined ? `no external IPv${family} address` : `the addresses ${[only, ...more].join(', ')}`;
   throw new GossipError(
     'INVALID_OPTION',
     `option advertise must say where the others reach this member: this machine has ${found}`,

@@ -19,10 +19,10 @@ export interface Announcement {
 export function encodeMetadata(metadata: unknown, code: GossipErrorCode): string {
   if (metadata === undefined) return '';
   const json = toJson(metadata);
-  if (json === undefined) throw new GossipError(code, 'metadata needs a value that JSON can hold');
+  if (json === undefined) throw new GossipError(code, 'metadata must be serializable as JSON');
   const bytes = Buffer.byteLength(json);
   if (bytes > maxMetadataBytes) {
-    throw new GossipError(code, `metadata may have ${maxMetadataBytes} bytes as JSON, got ${bytes}`);
+    throw new GossipError(code, `metadata must have at most ${maxMetadataBytes} bytes as JSON, got ${bytes}`);
   }
   return ` ${json}`;
 }

@@ -71,12 +71,13 @@ export class Datagrams {
       );
     }
     const json = this.#secret === undefined ? datagram : unseal(datagram, this.#secret);
-    if (json === undefined) return refused('unauthenticated', 'it has another secret, or is damaged');
+    if (json === undefined) return refused('unauthenticated', 'it was encrypted with another secret, or is corrupted');
     const envelope = parseEnvelope(json);
-    if (envelope === undefined) return refused('malformed', 'it is no gossip');
+    if (envelope === undefined) return refused('malformed', 'it is not a gossip message');
     const { from, run, sequence, message } = envelope;
     if (run === this.#run) return { outcome: 'own' };
-    if (isSealed && !this.#replays.accepts(run, sequence)) return refused('replayed', 'it came before, or is too old');
+    if (isSealed && !this.#replays.accepts(run, sequence))
+      return refused('replayed', 'it is a duplicate, or is too old');
     if (hasUnusableAddress(message)) return refused('malformed', 'the address or metadata of a member is invalid');
     return { outcome: 'message', from, message };
   }

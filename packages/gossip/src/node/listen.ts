@@ -74,5 +74,8 @@ async function addressesFor(option: string, host: string, family: number): Promi
   const preferred = addresses.filter((each) => isIP(each) === (family || 4));
   const [first, ...more] = preferred.length === 0 && family === 0 ? addresses : preferred;
   if (first !== undefined) return [first, ...more];
-  throw new GossipError('INVALID_OPTION', `option ${option} needs an IPv${family} address like host, got "${host}"`);
+  throw new GossipError(
+    'INVALID_OPTION',
+    `option ${option} must have an IPv${family} address, as the option host does, got "${host}"`,
+  );
 }

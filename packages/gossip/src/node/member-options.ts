@@ -52,7 +52,7 @@ const minSecretBytes = 16;
 /** @throws GossipError `INVALID_OPTION` */
 export function resolveMemberOptions(options: UdpMemberOptions): MemberSettings {
   if (typeof options !== 'object' || options === null) {
-    throw new GossipError('INVALID_OPTION', 'startMember needs an object of options');
+    throw new GossipError('INVALID_OPTION', 'the options of startMember must be an object');
   }
   const { id, host = '127.0.0.1', port = 0, clusterId = 'default', heartbeatIntervalMs = 1000 } = options;
   if (id !== undefined) requireText('id', id, gossipLimits.idBytes);
@@ -76,7 +76,10 @@ export function resolveMemberOptions(options: UdpMemberOptions): MemberSettings 
   // Unknown options are rejected, because a misspelt `secret` would leave the member unprotected.
   const unknown = Object.keys(options).find((name) => !Object.hasOwn(settings, name));
   if (unknown !== undefined) {
-    throw new GossipError('INVALID_OPTION', `option ${unknown} is none of ${Object.keys(settings).join(', ')}`);
+    throw new GossipError(
+      'INVALID_OPTION',
+      `option ${unknown} is unknown: the name must be one of ${Object.keys(settings).join(', ')}`,
+    );
   }
   return settings;
 }
@@ -104,7 +107,7 @@ function readSecret(secret: string | Uint8Array): Buffer {
   if (bytes === undefined || bytes.length < minSecretBytes) {
     throw new GossipError(
       'INVALID_OPTION',
-      `option secret needs text or a Uint8Array of at least ${minSecretBytes} bytes`,
+      `option secret must be text or a Uint8Array of at least ${minSecretBytes} bytes`,
     );
   }
   return bytes;

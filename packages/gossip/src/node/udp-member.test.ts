@@ -210,7 +210,7 @@ describe('a datagram that a member refuses', () => {
   it.each([
     [secret, undefined, 'it is not encrypted'],
     [undefined, secret, 'this member has no secret'],
-    [secret, `another ${secret}`, 'it has another secret'],
+    [secret, `another ${secret}`, 'it was encrypted with another secret'],
   ])('is reported as unauthenticated if the secrets differ: %s and %s', async (ours, theirs, reason) => {
     const a = await start({ secret: ours });
     const b = await start({ secret: theirs, seeds: [a.address] });
@@ -241,20 +241,20 @@ describe('a datagram that a member refuses', () => {
 
 describe('startMember', () => {
   it.each<[object, string]>([
-    [{ id: '' }, 'option id needs'],
-    [{ port: '7946' }, 'option port needs an integer from 0 to 65535, got "7946"'],
-    [{ seeds: '127.0.0.1:1' }, 'option seeds needs an array'],
-    [{ seeds: ['127.0.0.1'] }, 'option seeds needs host:port'],
+    [{ id: '' }, 'option id must be'],
+    [{ port: '7946' }, 'option port must be an integer from 0 to 65535, got "7946"'],
+    [{ seeds: '127.0.0.1:1' }, 'option seeds must be an array'],
+    [{ seeds: ['127.0.0.1'] }, 'option seeds must be host:port'],
     [{ seeds: ['[::1]:1'] }, 'the seed [::1]:1 cannot be reached: it is an IPv6 address'],
-    [{ advertise: '0.0.0.0' }, 'option advertise needs'],
-    [{ advertise: '::1' }, 'option advertise needs an IPv4 address'],
-    [{ metadata: 'é'.repeat(100) }, 'metadata may have 200 bytes as JSON, got 202'],
-    [{ metadata: 1n }, 'metadata needs a value that JSON can hold'],
+    [{ advertise: '0.0.0.0' }, 'option advertise must be'],
+    [{ advertise: '::1' }, 'option advertise must have an IPv4 address'],
+    [{ metadata: 'é'.repeat(100) }, 'metadata must have at most 200 bytes as JSON, got 202'],
+    [{ metadata: 1n }, 'metadata must be serializable as JSON'],
     [{ host: '0.0.0.0', advertise: '127.0.0.1', secret: undefined }, 'option secret must be set'],
     [{ host: '::', advertise: '::1' }, 'or pass secret: false'],
     [{ secret: '' }, 'at least 16 bytes'],
-    [{ secrets: secret }, 'option secrets is none of id, host'],
-    [{ heartbeatIntervalMs: Number.NaN }, 'option heartbeatIntervalMs needs'],
+    [{ secrets: secret }, 'option secrets is unknown: the name must be one of id, host'],
+    [{ heartbeatIntervalMs: Number.NaN }, 'option heartbeatIntervalMs must be'],
   ])('refuses %o', async (options, message) => {
     const error = { code: 'INVALID_OPTION', message: expect.stringContaining(message) as string };
     await expect(startMember(options)).rejects.toMatchObject(error);

@@ -20,7 +20,7 @@ export function zoneCounts(copies: Copies): readonly ZoneCount[] {
   const zones = Object.keys(copies)
     .sort()
     .map((name) => ({ dataCentre: name, copies: checked(copies[name], `copies in '${name}'`) }));
-  if (zones.length === 0) throw new RingError('INVALID_COPIES', 'copies need at least one data centre, got none');
+  if (zones.length === 0) throw new RingError('INVALID_COPIES', 'copies must name at least one data centre, got none');
   return zones;
 }
 

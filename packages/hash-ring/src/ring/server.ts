@@ -23,9 +23,9 @@ const maxServers = 65_535;
 /** Returns a frozen copy sorted by id, so that the order in which a caller lists the servers does not matter. */
 export function orderedServers(servers: readonly Server[]): readonly Server[] {
   if (!Array.isArray(servers)) throw wrongType('servers must be an array', servers, 'NO_SERVERS');
-  if (servers.length === 0) throw new RingError('NO_SERVERS', 'a ring needs at least one server, got none');
+  if (servers.length === 0) throw new RingError('NO_SERVERS', 'a ring must have at least one server, got none');
   if (servers.length > maxServers) {
-    throw new RingError('INVALID_SERVER', `a ring has at most ${maxServers} servers, got ${servers.length}`);
+    throw new RingError('INVALID_SERVER', `a ring must have at most ${maxServers} servers, got ${servers.length}`);
   }
   const ordered = Array.from(servers, checked).sort((a, b) => (a.id < b.id ? -1 : a.id > b.id ? 1 : 0));
   ordered.forEach((server, i) => {
@@ -38,7 +38,7 @@ export function orderedServers(servers: readonly Server[]): readonly Server[] {
 
 function checked(server: Server): Server {
   if (typeof server?.id !== 'string' || server.id === '') {
-    throw new RingError('INVALID_SERVER', `a server needs an id, got '${String(server?.id)}'`);
+    throw new RingError('INVALID_SERVER', `the id of a server must be non-empty text, got '${String(server?.id)}'`);
   }
   if (!(Number.isFinite(server.weight) && server.weight > 0)) {
     throw new RingError(

@@ -119,7 +119,7 @@ describe('put, get and delete', () => {
     const refused = (work: Promise<unknown>): Promise<unknown> => work.catch((error: unknown) => error);
     expect(await refused(engine.put(new Uint8Array(65_536), NONE))).toMatchObject({
       code: 'INVALID_ARGUMENT',
-      message: 'a key has at most 65535 bytes, got 65536',
+      message: 'a key must have at most 65535 bytes, got 65536',
     });
     const longEnd: BatchOperation = { type: 'delete-range', from: NONE, to: new Uint8Array(65_536) };
     for (const work of [
@@ -233,7 +233,7 @@ describe('batch', () => {
     const unknown = { type: 'del', key: KEY } as unknown as BatchOperation;
     await expect(engine.batch([{ type: 'put', key: KEY, value: NONE }, unknown])).rejects.toMatchObject({
       code: 'INVALID_ARGUMENT',
-      message: 'an operation is of type put, delete or delete-range, got del',
+      message: 'the type of an operation must be put, delete or delete-range, got del',
     });
     expect(engine.stats().memtableEntries).toBe(0);
     await engine.close();

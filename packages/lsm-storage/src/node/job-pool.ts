@@ -86,7 +86,7 @@ export class JobPool {
       };
       waiting.add(begin);
       signal.addEventListener('abort', () => {
-        if (waiting.delete(begin)) reject(new StorageError('CLOSED', `the ${kind} was given up before it began`));
+        if (waiting.delete(begin)) reject(new StorageError('CLOSED', `the ${kind} was cancelled before it began`));
       });
     });
   }

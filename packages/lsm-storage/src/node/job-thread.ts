@@ -25,7 +25,7 @@ export class JobThread {
       else this.#underWay?.reject(unpackError(reply.error));
     });
     this.#worker.on('error', (cause) => this.#lose('crashed', cause));
-    this.#worker.on('messageerror', (cause) => this.#lose('sent what cannot be read', cause));
+    this.#worker.on('messageerror', (cause) => this.#lose('sent an unreadable message', cause));
     this.#worker.on('exit', (code) => this.#lose(`ended with exit code ${code}`));
   }
 

@@ -11,7 +11,7 @@ it('workerEntry and dependencyDirectory find their files, and the error for a mi
   expect(workerEntry()).toBe(join(import.meta.dirname, beside));
   expect(existsSync(join(dependencyDirectory('fs-native-extensions'), 'prebuilds'))).toBe(true);
   expect(() => dependencyDirectory('not-there')).toThrow(
-    'not-there is missing, which cannot be part of a bundle: install the tarball of @kv/lsm-storage beside the bundle',
+    'not-there is missing, and cannot be bundled: install the tarball of @kv/lsm-storage beside the bundle',
   );
 });
 

@@ -56,8 +56,8 @@ function resolved(name: string): string {
     const found = resolvedFrom(require, name) ?? resolvedThrough(require, name);
     if (found !== undefined) return found;
   }
-  const advice = `install the tarball of ${PACKAGE} beside the bundle, and leave it out of that (esbuild: --external:${PACKAGE})`;
-  throw new StorageError('IO_ERROR', `${dirname(name)} is missing, which cannot be part of a bundle: ${advice}`);
+  const advice = `install the tarball of ${PACKAGE} beside the bundle, and mark the package as external (esbuild: --external:${PACKAGE})`;
+  throw new StorageError('IO_ERROR', `${dirname(name)} is missing, and cannot be bundled: ${advice}`);
 }
 
 function resolvedThrough(require: NodeJS.Require, name: string): string | undefined {

@@ -67,7 +67,7 @@ export class WorkerJobs implements Jobs {
   }
 
   async #execute(job: Job, control: JobControl, here?: () => Promise<JobResult>): Promise<JobResult> {
-    if (this.#stopped) throw new StorageError('CLOSED', `the ${job.kind} comes after the end of its store`);
+    if (this.#stopped) throw new StorageError('CLOSED', `the ${job.kind} cannot run, because the store was closed`);
     const flag = new Int32Array(new SharedArrayBuffer(2 * Int32Array.BYTES_PER_ELEMENT));
     const progress = new BigUint64Array(new SharedArrayBuffer(2 * BigUint64Array.BYTES_PER_ELEMENT));
     const report = progressReporter(progress, control);

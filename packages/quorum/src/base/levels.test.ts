@@ -71,7 +71,7 @@ describe('answersNeeded', () => {
   it('rejects an unknown level, and lists the valid levels', () => {
     const level = 'foo' as ConsistencyLevel;
     expect(() => answersNeeded({ name: 'r', level }, 3)).toThrow(
-      'a level is one of one, two, three, quorum, all, local-one, local-quorum, each-quorum, got "foo"',
+      'level must be one of one, two, three, quorum, all, local-one, local-quorum, each-quorum, got "foo"',
     );
   });
 

@@ -48,7 +48,7 @@ export function answersNeeded({ name, number, level }: RequestedQuorum, n: numbe
   }
   if (!isConsistencyLevel(level)) {
     const names = consistencyLevels.join(', ');
-    throw new QuorumError('INVALID_QUORUM', `a level is one of ${names}, got ${JSON.stringify(String(level))}`);
+    throw new QuorumError('INVALID_QUORUM', `level must be one of ${names}, got ${JSON.stringify(String(level))}`);
   }
   const needed = level === 'all' ? n : (fixedAnswers[level] ?? majority(n));
   if (needed >= 1 && needed <= n) return needed;

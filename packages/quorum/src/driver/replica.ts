@@ -75,7 +75,8 @@ const maxBelievedMs = 2 ** 47;
 /** Parses a stored version and merges it into the clock, so that later writes of this process get higher versions. */
 function seen(text: string): Version {
   const version = parseVersion(text);
-  if (version.ms > maxBelievedMs) throw new QuorumError('STAMP_TOO_FAR_AHEAD', `no clock gave the version ${text}`);
+  if (version.ms > maxBelievedMs)
+    throw new QuorumError('STAMP_TOO_FAR_AHEAD', `the stored version ${text} has a time too far in the future`);
   clock.merge(version);
   return version;
 }

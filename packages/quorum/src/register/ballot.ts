@@ -21,7 +21,7 @@ export function compareBallots(a: Ballot, b: Ballot): number {
 /** Rejects a malformed ballot, which could compare as equal to any other ballot and so bypass a promise. */
 export function checkBallot(ballot: Ballot): void {
   if (ballot && ballot.counter >= -Infinity && ballot.proposer !== undefined) return;
-  throw invalid('INVALID_VERSION', 'a ballot is { counter, proposer }', ballot);
+  throw invalid('INVALID_VERSION', 'a ballot must be { counter, proposer }', ballot);
 }
 
 /** `undefined` (no ballot yet) is lower than every ballot. */

@@ -16,7 +16,7 @@ export class Voters {
       if (!Array.isArray(set)) throw invalid('INVALID_QUORUM', 'a set of voters must be an array of names', set);
     }
     if (sets.length === 0 || sets.some((set) => set.length === 0)) {
-      throw new RangeError('voters need at least one set, and each of them at least one voter');
+      throw new RangeError('voters must have at least one set, and each set must have at least one voter');
     }
     this.#sets = sets.map(distinct);
     this.all = distinct(this.#sets.length === 1 ? (this.#sets[0] ?? []) : this.#sets.flat());

@@ -52,7 +52,7 @@ export class SiblingRead<Content> extends QuorumRead<string, Found<Content>> {
   /** A replica's reply; `undefined` if it holds nothing. */
   receive(replica: string, held: KnownSet<Content> | undefined, now: number): SiblingReadEffect<Content>[] {
     if (held !== undefined && held?.digest === undefined) {
-      throw invalid('INVALID_ARGUMENT', 'a reply is { digest, version, content }, or undefined', held);
+      throw invalid('INVALID_ARGUMENT', 'a reply must be { digest, version, content }, or undefined', held);
     }
     const owner = this.ownerThat(replica);
     if (owner === undefined) return [];

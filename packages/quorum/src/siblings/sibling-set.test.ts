@@ -136,7 +136,7 @@ describe('a set of siblings', () => {
     expect(() => write(4, nothingRead)).toThrow(
       new SiblingError(
         'TOO_MANY_SIBLINGS',
-        'a key has at most 3 siblings, this write would be number 4: read the key, merge its values, write the result',
+        'a key must have at most 3 siblings, but this write would be number 4: read the key, merge its values, write the result',
       ),
     );
     write(5, set.context);

@@ -99,7 +99,7 @@ export function writeSibling<Value>(
   const siblings = value === undefined ? kept : [...kept, { dot, id, value }];
   const max = limits.siblings ?? maxSiblings;
   if (value !== undefined && siblings.length > max) {
-    const message = `a key has at most ${max} siblings, this write would be number ${siblings.length}: read the key, merge its values, write the result`;
+    const message = `a key must have at most ${max} siblings, but this write would be number ${siblings.length}: read the key, merge its values, write the result`;
     throw new SiblingError('TOO_MANY_SIBLINGS', message);
   }
   return {

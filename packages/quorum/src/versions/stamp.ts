@@ -50,7 +50,7 @@ function canRise(part: number): boolean {
 function notAStamp(given: unknown): Error {
   return invalid(
     'INVALID_VERSION',
-    'a version or stamp has the numbers ms and counter (parseVersion reads the text form)',
+    'a version or stamp must be { ms, counter } (parseVersion reads the text form)',
     given,
   );
 }

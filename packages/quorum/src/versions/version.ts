@@ -39,7 +39,11 @@ function hasActor({ actor }: Version): boolean {
 }
 
 function notAVersion(given: unknown): Error {
-  return invalid('INVALID_VERSION', 'a version is { ms, counter, actor } (parseVersion reads the text form)', given);
+  return invalid(
+    'INVALID_VERSION',
+    'a version must be { ms, counter, actor } (parseVersion reads the text form)',
+    given,
+  );
 }
 
 /** `undefined` (nothing known) loses against every version. */
@@ -63,7 +67,7 @@ export function formatVersion(version: Version): string {
   checkVersion(version);
   const { ms, counter, actor } = version;
   if (ms > maxStampMs || counter > maxStampCounter) {
-    throw new QuorumError('INVALID_VERSION', `ms has 48 bits and counter has 16, got ${ms} and ${counter}`);
+    throw new QuorumError('INVALID_VERSION', `ms must fit 48 bits and counter 16, got ${ms} and ${counter}`);
   }
   const minutes = Math.floor(ms / 2 ** 16);
   if (minutes !== lastMinutes) [lastMinutes, lastDigits] = [minutes, hex(minutes, 8)];
@@ -86,7 +90,7 @@ function hexOf16(value: number): string {
 export function parseVersion(text: string): Version {
   const match = textForm.exec(text);
   if (match === null) {
-    throw new QuorumError('INVALID_VERSION', `a version has the form <16 hex>-<32 hex>, got ${JSON.stringify(text)}`);
+    throw new QuorumError('INVALID_VERSION', `a version must be <16 hex>-<32 hex>, got ${JSON.stringify(text)}`);
   }
   const [, ms = '', counter = '', actor = ''] = match;
   return { ms: Number.parseInt(ms, 16), counter: Number.parseInt(counter, 16), actor };

@@ -222,7 +222,7 @@ export class TopologyChanger {
       const silent = members.filter((_, index) => answers[index] === false).map(({ name }) => name);
       if (silent.length > 0) {
         const why = `${silent.join(', ')} did not answer`;
-        throw new RequestError('MEMBER_DOWN', `${why}: all nodes that are not lost for good have to run`);
+        throw new RequestError('MEMBER_DOWN', `${why}: all nodes must be running, except those that are lost for good`);
       }
       fetched = ids;
     }

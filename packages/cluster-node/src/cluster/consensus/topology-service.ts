@@ -44,7 +44,7 @@ export interface KeyspaceChangeRequest {
   readonly timeoutMs: number;
 }
 
-const changeIdForm = 'a change has a UUID of version 7 in lowercase as its id';
+const changeIdForm = 'the id of a change must be a lowercase UUID of version 7';
 
 /** @throws RequestError NOT_READY */
 export function changeKeyspaces(
@@ -112,14 +112,14 @@ export function topologyHandlers(parts: TopologyHandlerParts): Handlers {
   const vote = (message: TopologyPrepare | TopologyAccept, reply: (answer: TopologyReply | Refusal) => void): void => {
     if (!ready()) return reply(refusal('NOT_READY', 'this node is still starting'));
     voter.serve(message, reply, (error) => {
-      reply(refusal('STORAGE_FAILED', 'this voter could not make its word durable'));
+      reply(refusal('STORAGE_FAILED', 'this voter could not write its vote to disk'));
       failures.writeFailed(error);
     });
   };
   const adopt = (topology: TopologyState, reply: Reply): void =>
     store.adoptDurably(topology, (stored) => {
       if (stored) reply({ type: 'topology-adopted', epoch: store.current.epoch });
-      else reply(refusal('DISK_FULL', 'this node could not make the topology durable'));
+      else reply(refusal('DISK_FULL', 'this node could not write the topology to disk'));
     });
   const read = (delta: TopologyDelta, reply: Reply, use: (topology: TopologyState) => void): void => {
     const topology = recent.apply(delta);

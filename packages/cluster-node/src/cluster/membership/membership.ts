@@ -316,7 +316,7 @@ export class Membership {
     const { addresses } = this.#parts;
     const known = addresses.of(announced.id);
     const isRunning = (member: string): boolean => this.stateOf(member) === 'alive' && !this.#search.isLost(member);
-    if (addresses.knowsLater(announced)) return `a later start of it has told the address ${known}`;
+    if (addresses.knowsLater(announced)) return `a later start of the node has announced the address ${known}`;
     // A second process on a copy of the folder must not cut the member off. Gossip alone may know of a true move already.
     const view = this.viewOf(announced.id);
     if (view?.address === known && isRunning(announced.id)) return `it still seems to run at ${known}`;

@@ -73,7 +73,7 @@ export function adviceForFounders(config: TopologyConfig): string[] {
   return [
     ...new Set(warnings),
     ...centres.map(describe),
-    'to survive the loss of any data centre, they need a third one',
+    'to survive the loss of any data centre, the cluster needs a third one',
   ];
 }
 

@@ -74,7 +74,7 @@ describe('a keyspace that is created while servers join or leave', () => {
   it('has no more copies than there are owners that stay', () => {
     const joining = { ...first, members, partitions: 4, owners: [0, 1, 0, 1] };
     expect(create(joining)).toBe(2);
-    expect(() => create(joining, 3)).toThrow('1 to 2 replicas in a cluster of 2, got 3; servers that have no part');
+    expect(() => create(joining, 3)).toThrow('1 to 2 replicas in a cluster of 2, got 3; servers that hold no data yet');
     const leaving = { ...joining, owners: [0, 1, 2, 1], elastic: { ...emptyElastic, leaving: [2] } };
     expect(create(leaving)).toBe(2);
     expect(create({ ...leaving, elastic: emptyElastic }, 3)).toBe(3);

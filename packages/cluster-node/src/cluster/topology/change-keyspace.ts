@@ -77,7 +77,7 @@ function checked(state: TopologyState, next: TopologyState): TopologyState {
   const problem = newMachineProblem(state, next);
   if (problem !== undefined) refuseProblems([problem.message]);
   if (countEntries(next) > maxNamedCentres) {
-    const found = `all keyspaces together name at most ${maxNamedCentres} data centres`;
+    const found = `all keyspaces together must name at most ${maxNamedCentres} data centres`;
     throw new RequestError('TOO_MANY_KEYSPACES', `${found}: drop one first`);
   }
   return next;
@@ -158,7 +158,9 @@ function checkRanges(state: TopologyState, { leaving }: Elastic): void {
     throw refusal('and a node is about to join or leave: try again when its replicas move');
   }
   if (roomForRanges(state) < 1) {
-    throw refusal(`and a node more than ${maxRangesOfMember} of them: add nodes, or drop a keyspace first`);
+    throw refusal(
+      `and one node would hold more than ${maxRangesOfMember} of them: add nodes, or drop a keyspace first`,
+    );
   }
 }
 
@@ -170,7 +172,10 @@ function countLasting(keyspaces: readonly TopologyKeyspace[]): number {
 function checkRoom(others: readonly TopologyKeyspace[], name: string): void {
   const restoring = others.filter(isRestoring).map((each) => each.name);
   if (!isRestoring({ name }) && others.length - restoring.length >= maxKeyspaces) {
-    throw new RequestError('TOO_MANY_KEYSPACES', `a cluster has at most ${maxKeyspaces} keyspaces: drop one first`);
+    throw new RequestError(
+      'TOO_MANY_KEYSPACES',
+      `a cluster must have at most ${maxKeyspaces} keyspaces: drop one first`,
+    );
   }
   if (others.length >= maxKeyspaces + maxRestoring) {
     const found = `restores have left too many temporary keyspaces, such as ${restoring[0]}`;
@@ -183,9 +188,7 @@ function problemsOf(requested: NamedKeyspace, state: TopologyState): string[] {
   const members = stayingOwners(state);
   const problems = keyspaceProblems(requested, members);
   const hasUncounted = problems.length > 0 && members.length < state.members.length;
-  return hasUncounted
-    ? [...problems, 'servers that have no part of the data yet, or are to leave, do not count']
-    : problems;
+  return hasUncounted ? [...problems, 'servers that hold no data yet, or are leaving, do not count'] : problems;
 }
 
 /** The mode and the conflict rule of a keyspace cannot change, because its data depends on them. */

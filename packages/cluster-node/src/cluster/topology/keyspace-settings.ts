@@ -70,10 +70,11 @@ function settingProblems({
 }: NamedKeyspace): string[] {
   const problems: string[] = [];
   const strong = mode === 'strong';
-  if (strong && conflict === 'siblings')
-    problems.push(`keyspace ${name} is strong: it has no conflicts and no siblings`);
+  if (strong && conflict === 'siblings') problems.push(`keyspace ${name} is strong, so it must not have siblings`);
   if (sloppy === true && ownersOnly({ mode, conflict })) {
-    problems.push(`keyspace ${name} ${strong ? 'is strong' : 'has siblings'}: only owners count, it cannot be sloppy`);
+    problems.push(
+      `keyspace ${name} ${strong ? 'is strong' : 'has siblings'}, so it must not be sloppy: only the owners of a key count`,
+    );
   }
   for (const level of [levels.readLevel, levels.writeLevel]) {
     if (level !== undefined) problems.push(...levelProblems(name, countCopies(replicas), strong, level));
@@ -89,7 +90,8 @@ function settingProblems({
 
 function levelProblems(name: string, replicas: number, strong: boolean, level: string): string[] {
   if (!isConsistencyLevel(level)) return [`keyspace ${name} has no level ${JSON.stringify(level)}`];
-  if (strong) return level === 'quorum' ? [] : [`keyspace ${name} is strong: a majority always answers, not ${level}`];
+  if (strong)
+    return level === 'quorum' ? [] : [`keyspace ${name} is strong, so its level must be quorum, got ${level}`];
   try {
     answersNeeded({ name: 'r', level }, replicas);
     return [];

@@ -93,7 +93,7 @@ describe('keyspaces of a running cluster', () => {
     const sloppy = { kind: 'alter', name: 'carts', settings: { sloppy: true } } as const;
     const refused = await change(members[0]!, sloppy);
     expect(refused).toMatchObject({ outcome: 'refused', error: { code: 'INVALID_KEYSPACE' } });
-    expect(refused.outcome === 'refused' && refused.error.message).toContain('only owners count, it cannot be sloppy');
+    expect(refused.outcome === 'refused' && refused.error.message).toContain('so it must not be sloppy');
     const read = { keyspace: 'carts', sloppy: true };
     await expect(cluster.get(members[0]!, 'key', read)).rejects.toMatchObject({ code: 'NOT_SUPPORTED' });
     const altered = await change(members[0]!, { kind: 'alter', name: 'carts', settings: { readLevel: 'all' } });

@@ -66,7 +66,7 @@ export function shortageOf(
     const copies = copiesOf(state, keyspace);
     const counts = typeof copies === 'number' ? [[undefined, copies] as const] : Object.entries(copies);
     for (const [dataCentre, wanted] of counts) {
-      const needs = `each of the ${wanted} replicas of keyspace ${keyspace.name} needs its own`;
+      const needs = `each of the ${wanted} replicas of keyspace ${keyspace.name} needs a separate one`;
       if (wanted > countIn(dataCentre)) return { count: countIn(dataCentre), dataCentre, needs };
     }
   }

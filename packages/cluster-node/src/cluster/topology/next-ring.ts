@@ -161,7 +161,7 @@ export function startResizing(
   const other = resizing?.keyspaceId === id ? undefined : resizing;
   if (replicas < before && other !== undefined) {
     const name = keyspaces.find((keyspace) => keyspace.id === other.keyspaceId)?.name ?? 'another keyspace';
-    const found = `replicas of ${name} are still being given up`;
+    const found = `the surplus replicas of ${name} are still being removed`;
     throw new RequestError('KEYSPACE_RESIZING', `${found}: try again when that is over`);
   }
   const lowered = replicas < before ? { keyspaceId: id, replicas, before } : other;

@@ -62,8 +62,8 @@ describe('checkTopologyConfig', () => {
       faultsOf({ ...valid, keyspaces: [...valid.keyspaces, { ...carts, ...more }] });
     expect(faults({})).toBe('');
     expect(faults({ ttlMs: 1000 })).toBe('');
-    expect(faults({ sloppy: true })).toContain('only owners count, it cannot be sloppy');
-    expect(faults({ mode: 'strong' })).toContain('it has no conflicts and no siblings');
+    expect(faults({ sloppy: true })).toContain('so it must not be sloppy');
+    expect(faults({ mode: 'strong' })).toContain('is strong, so it must not have siblings');
   });
 
   it('requires at least one member and one keyspace', () => {

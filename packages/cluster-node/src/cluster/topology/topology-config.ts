@@ -65,8 +65,8 @@ function clusterProblems({ clusterId, partitions, members, keyspaces }: Topology
     Number.isInteger(partitions) && partitions >= 8 && partitions <= 65_536 && (partitions & (partitions - 1)) === 0;
   if (!powerOfTwo) problems.push(`partitions must be a power of two from 8 to 65536, got ${partitions}`);
   if (members.length < 1 || members.length > 1024)
-    problems.push(`a cluster has 1 to 1024 nodes, got ${members.length}`);
-  if (keyspaces.length < 1) problems.push('a cluster has at least one keyspace, got none');
+    problems.push(`a cluster must have 1 to 1024 nodes, got ${members.length}`);
+  if (keyspaces.length < 1) problems.push('a cluster must have at least one keyspace, got none');
   return problems;
 }
 

@@ -31,7 +31,7 @@ export function recordsOfPage(
 ): ReplicaPageRecord[] {
   if (!isRestoring(keyspace) || kindOf(keyspace) !== 'plain') {
     const allowed = 'only a last-write-wins keyspace that is being restored takes pages';
-    throw new RequestError('NOT_SUPPORTED', `${allowed}, and ${keyspace.name} is none`);
+    throw new RequestError('NOT_SUPPORTED', `${allowed}, and ${keyspace.name} is not such a keyspace`);
   }
   checkLimits(records, options.maxValueBytes);
   const scratch = new Uint8Array(Math.max(...records.map(({ rawLength }) => rawLength)));
@@ -61,7 +61,7 @@ function checkFitsFrame(records: readonly ReplicaPageRecord[]): void {
 }
 
 function checkLimits(records: readonly PageRecord[], maxValueBytes: number): void {
-  if (records.length === 0) throw invalidPage('a page has at least one record');
+  if (records.length === 0) throw invalidPage('a page must have at least one record');
   let rawBytes = 0;
   let previous: Uint8Array | undefined;
   for (const { key, contentType, rawLength, value } of records) {
@@ -69,7 +69,7 @@ function checkLimits(records: readonly PageRecord[], maxValueBytes: number): voi
     checkContentType(contentType);
     const bytes = Math.max(rawLength, value.length);
     if (bytes > maxValueBytes) {
-      throw new RequestError('VALUE_TOO_LARGE', `a value has at most ${maxValueBytes} bytes, got ${bytes}`);
+      throw new RequestError('VALUE_TOO_LARGE', `a value must have at most ${maxValueBytes} bytes, got ${bytes}`);
     }
     // Two values of a key would have one version, and replicas could keep different ones.
     if (previous !== undefined && compareKeys(previous, key) >= 0) throw invalidPage('the keys of a page must ascend');
@@ -77,7 +77,7 @@ function checkLimits(records: readonly PageRecord[], maxValueBytes: number): voi
     rawBytes += rawLength;
   }
   if (records.length > 1 && rawBytes > maxPageRawBytes) {
-    throw invalidPage(`the values of a page have at most ${maxPageRawBytes} bytes uncompressed, got ${rawBytes}`);
+    throw invalidPage(`the values of a page must have at most ${maxPageRawBytes} bytes uncompressed, got ${rawBytes}`);
   }
 }
 

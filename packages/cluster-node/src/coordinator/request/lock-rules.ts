@@ -34,7 +34,10 @@ export function lockStartMs(
   const { state } = topology();
   const startMs = clocks.offsets.latestMs();
   if (startMs === undefined) {
-    throw new RequestError('NOT_READY', 'this node has heard the clocks of too few others to give out a lock');
+    throw new RequestError(
+      'NOT_READY',
+      'this node cannot grant a lock yet: it has compared its clock with too few other nodes',
+    );
   }
   // The locks of the keyspace that had this name are not in this one, and their holders may not know it yet.
   const rename = renameOf(state, keyspace.id);

@@ -40,7 +40,7 @@ export function checkContentType(contentType: string): void {
   if (contentType.length <= maxContentTypeLength && printableAscii.test(contentType)) return;
   throw new RequestError(
     'INVALID_CONTENT_TYPE',
-    `a content type has at most ${maxContentTypeLength} printable ASCII characters, got ${contentType.length}`,
+    `a content type must have at most ${maxContentTypeLength} characters, all printable ASCII, got ${contentType.length} characters`,
   );
 }
 
@@ -57,7 +57,7 @@ export function checkQuorum(requested: RequestedQuorum, replicas: number): numbe
 export function refuseQuorum(keyspace: string, { r, level, sloppy }: Pick<GetRequest, 'r' | 'level' | 'sloppy'>): void {
   if (r === undefined && level === undefined && sloppy !== true) return;
   const requested = r !== undefined ? `r=${r}` : level !== undefined ? `level=${level}` : 'sloppy=true';
-  const message = `keyspace ${keyspace} is strong: a majority of its owners always answers, got ${requested}`;
+  const message = `keyspace ${keyspace} is strong and always uses a majority, so a request must not set a quorum, got ${requested}`;
   throw new RequestError('NOT_SUPPORTED', message);
 }
 
@@ -73,7 +73,8 @@ export function checkMode({ name, mode }: TopologyKeyspace, needed: KeyspaceMode
 
 /** @throws RequestError INVALID_VERSION */
 export function checkVersion(version: Version): void {
-  if (!isVersion(version)) throw new RequestError('INVALID_VERSION', 'a version has a timestamp and a 16-byte actor');
+  if (!isVersion(version))
+    throw new RequestError('INVALID_VERSION', 'a version must have a timestamp and a 16-byte actor');
 }
 
 /**

@@ -125,7 +125,7 @@ export function scanEntry(entry: PageEntry): ScanEntry {
   if (!('meta' in entry)) return entry;
   const { key, meta, value } = entry;
   const decoded = decodeRecordMeta(meta);
-  if (decoded.kind !== 'value') throw new TypeError(`a ${decoded.kind} is no value`);
+  if (decoded.kind !== 'value') throw new TypeError(`the record must be a value, got a ${decoded.kind}`);
   const { version, contentType, rawLength: length, deadline } = decoded;
   const described = { key, version, contentType, length, ...(deadline !== undefined && { deadline }) };
   return value === undefined ? described : { ...described, value };

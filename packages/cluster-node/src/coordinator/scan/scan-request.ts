@@ -112,7 +112,7 @@ export function planScan(topology: PlacedTopology, request: ScanRequest, origin:
   const { limit = defaultLimit, values = true, settled = false, cursor, order } = request;
   const keyspace = knownKeyspace(topology, request.keyspace);
   if (!(Number.isInteger(limit) && limit >= 1 && limit <= maxScanEntries)) {
-    throw new RequestError('INVALID_LIMIT', `a page has 1 to ${maxScanEntries} entries, got ${limit}`);
+    throw new RequestError('INVALID_LIMIT', `the limit of a page must be 1 to ${maxScanEntries} entries, got ${limit}`);
   }
   const bounds = boundsOf(request);
   // Users may have stored cursors with the plain filter.
@@ -158,7 +158,7 @@ function presentPartitions(
   const [first, end] = [Math.max(allowed[0], partition * parts), Math.min(allowed[1], (partition + 1) * parts)];
   if (first < end) return [first, end];
   const found = `the cursor names partition ${partition}, which is not in this scan`;
-  throw new RequestError('INVALID_CURSOR', `${found}: begin without it`);
+  throw new RequestError('INVALID_CURSOR', `${found}: restart the scan without a cursor`);
 }
 
 function boundsOf({ prefix = new Uint8Array(0), gt, gte, lt, lte }: ScanRequest): ScanBounds {
@@ -188,11 +188,11 @@ function readCursor(bytes: Uint8Array, { id, name }: TopologyKeyspace, filters: 
   }
   if (cursor.keyspaceId !== id) {
     const found = `the keyspace with id ${cursor.keyspaceId}, not to ${name} (id ${id})`;
-    throw new RequestError('INVALID_CURSOR', `the cursor belongs to ${found}: begin without it`);
+    throw new RequestError('INVALID_CURSOR', `the cursor belongs to ${found}: restart the scan without a cursor`);
   }
   // The number of splits is mixed into the filter, because released clients read cursors and accept no other layout.
   const splits = filters.map((filter) => (filter ^ cursor.filter) >>> 0).find((rest) => rest <= maxSplits);
   if (splits !== undefined) return { partition: cursor.partition, after: cursor.after, splits };
   const found = 'the cursor belongs to a scan with another prefix, range or order, or to another cluster';
-  throw new RequestError('INVALID_CURSOR', `${found}: pass the same ones, or begin without it`);
+  throw new RequestError('INVALID_CURSOR', `${found}: pass the same options, or restart the scan without a cursor`);
 }

@@ -50,7 +50,7 @@ export function writeWithDot(
     if (message.context !== undefined) context = decodeContext(message.context, keyspaceId, key);
   } catch (error) {
     if (!(error instanceof WireError)) throw error;
-    return reply(refusal('MALFORMED', `the context is not one of this key: ${error.message}`));
+    return reply(refusal('MALFORMED', `the context was not read from this key: ${error.message}`));
   }
   /** After `STORAGE_FAILED` the write may still be on the disk. */
   const fail = (code: string): void => {
@@ -78,7 +78,7 @@ export function writeWithDot(
     if ('code' in made) return fail(made.code);
     const siblings = visibleSiblings(withoutExpiredSiblings(made.set, deadlineClock())).length;
     const done = ({ outcome, reason, receipt }: PutResult): void => {
-      if (outcome === 'superseded') throw new TypeError('a write beside others is superseded by none');
+      if (outcome === 'superseded') throw new TypeError('a write to a keyspace with siblings cannot be superseded');
       const more = { ...(outcome === 'applied' && { siblings }), ...(reason !== undefined && { reason }) };
       reply({ type: 'sibling-write-reply', outcome, version, receipt, ...more });
     };
@@ -160,7 +160,7 @@ function checkSize(set: SiblingSet<SiblingValue>, replicas: number): void {
   const maxBytes = maxSetBytesFor(replicas);
   const bytes = rawBytes(set);
   if (bytes <= maxBytes) return;
-  const message = `the siblings of a key have at most ${maxBytes} bytes together, this write makes it ${bytes}`;
+  const message = `the siblings of a key must have at most ${maxBytes} bytes together, but this write makes it ${bytes}`;
   throw new SiblingError('TOO_MANY_SIBLINGS', `${message}: read the key, merge its values, write the result`);
 }
 

@@ -67,5 +67,5 @@ export function describedBy(meta: Uint8Array): KnownSet<StoredSet> {
 
 function checkBytes(bytes: number): void {
   if (bytes <= maxSetBytes) return;
-  throw new WireError('MALFORMED', `a key's siblings have at most ${maxSetBytes} bytes, got ${bytes}`);
+  throw new WireError('MALFORMED', `a key's siblings must have at most ${maxSetBytes} bytes, got ${bytes}`);
 }

@@ -334,7 +334,7 @@ export class Entrance {
   modeOf({ keyspace, w, context }: KeyWrite['request']): KeyspaceMode {
     if (this.#find(keyspace)?.mode !== 'strong') return 'eventual';
     if (w !== undefined) {
-      const message = `keyspace ${keyspace} is strong: a majority of its owners always answers, got w=${w}`;
+      const message = `keyspace ${keyspace} is strong and always uses a majority, so a request must not set a quorum, got w=${w}`;
       throw new RequestError('NOT_SUPPORTED', message);
     }
     if (context === undefined) return 'strong';

@@ -98,7 +98,7 @@ export class WatchEntrance {
     const error = refusalIn(check);
     if (error !== undefined) return refused(error);
     if (waiting() >= maxWaitingPolls) {
-      return refused(new RequestError('BUSY', `a connection may have ${maxWaitingPolls} polls waiting`));
+      return refused(new RequestError('BUSY', `a connection must have at most ${maxWaitingPolls} polls waiting`));
     }
     this.#waiting.set(client, waiting() + 1);
     const memory = memoryOf(this.#entrance.admission.watchesOf(client));

@@ -144,7 +144,8 @@ function begins(key: Uint8Array, digits: string): boolean {
 }
 
 function describe(permission: Permission): string {
-  if ('power' in permission) return permission.power === 'admin' ? 'administer the cluster' : 'see how the cluster is';
+  if ('power' in permission)
+    return permission.power === 'admin' ? 'administer the cluster' : 'see the status of the cluster';
   const { verbs, keyspace } = permission;
   return `${verbs.join(' and ')} ${verbs.includes('scan') ? 'these keys' : 'this key'} of keyspace ${keyspace}`;
 }

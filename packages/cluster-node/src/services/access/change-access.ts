@@ -29,7 +29,7 @@ export function changeAccess(state: TopologyState, change: AccessChange): Topolo
   const [fault] = accessProblems(access);
   if (fault !== undefined) throw new RequestError('INVALID_TOKEN', fault);
   if (access.length > maxTokens || bytesOfAccess(access) > maxBytes) {
-    const detail = `a cluster has at most ${maxTokens} tokens, and ${maxBytes / 1024} KiB of what they may do`;
+    const detail = `a cluster must have at most ${maxTokens} tokens, and at most ${maxBytes / 1024} KiB of permissions`;
     throw new RequestError('TOO_MANY_TOKENS', `${detail}: revoke some first`);
   }
   return { ...state, epoch: state.epoch + 1, access };

@@ -78,7 +78,8 @@ export class RemoteRepair {
     const { clock, failures, replica, topology } = this.#parts;
     const reply = (isHeld: boolean): Message => ({ type: 'record-offer-reply', isHeld });
     if (source !== undefined) {
-      if (!ownersIn(topology(), recordKey).includes(source)) return refusal('NOT_AN_OWNER', 'the source is no owner');
+      if (!ownersIn(topology(), recordKey).includes(source))
+        return refusal('NOT_AN_OWNER', 'the source is not an owner');
       // A frame may have no deadline, but the offer that is passed on needs one.
       const deadline = Math.min(until, clock.monotonicMs() + maxTimeoutMs);
       return reply(await this.#obtain({ recordKey, version, source, watermark, deadline }));

@@ -168,7 +168,7 @@ async function readEntry(
 function contentsOf(record: StoredRecord, nowMs: number): PackedContent[] {
   if (isGone(record, nowMs)) return [];
   const meta = decodeRecordMeta(record.meta);
-  if (meta.kind !== 'value') throw new TypeError(`a ${meta.kind} is no value`);
+  if (meta.kind !== 'value') throw new TypeError(`the record must be a value, got a ${meta.kind}`);
   const { contentType, deadline, codec, rawLength } = meta;
   return [{ contentType, deadline, codec, rawLength, value: record.value }];
 }

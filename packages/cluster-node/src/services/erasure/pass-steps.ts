@@ -81,7 +81,9 @@ export class PassSteps {
   }
 
   #awaitCertainTime(): Hold[] {
-    return this.#parts.clocks.certainMs() > 0 ? [] : [waiting('clock', 'the node has not heard enough clocks yet')];
+    return this.#parts.clocks.certainMs() > 0
+      ? []
+      : [waiting('clock', 'the node has not compared its clock with enough other nodes yet')];
   }
 
   /** The folder of a removed member holds old values, and perhaps the only copy of a deletion. */

@@ -94,7 +94,10 @@ const freshMs = 10_000;
 /** The log is silent about a member that only restarts. */
 const adviseAfterMs = 60_000;
 
-const asking: Hold = { rule: 'waiting', because: 'a majority of the voters must miss it for the whole time' };
+const asking: Hold = {
+  rule: 'waiting',
+  because: 'a majority of the voters must see the node as down for the whole --heal-after time',
+};
 
 export class LostMembers implements Service {
   readonly handlers: Handlers = {
@@ -166,7 +169,8 @@ export class LostMembers implements Service {
    */
   announceMaintenance(forMs: number, timeoutMs: number, done: (result: TopologyChangeResult) => void): void {
     const { agree, corrected } = this.#parts;
-    if (!(forMs >= 0 && forMs <= maxMaintenanceMs)) throw new RangeError(`maintenance cannot last ${forMs} ms`);
+    if (!(forMs >= 0 && forMs <= maxMaintenanceMs))
+      throw new RangeError(`maintenance must last 0 to ${maxMaintenanceMs} ms, got ${forMs}`);
     const until = forMs === 0 ? 0 : Math.round(corrected.wallMs() + forMs);
     agree((current) => withMaintenance(current, until), timeoutMs, done);
   }
@@ -321,8 +325,8 @@ export class LostMembers implements Service {
     if (dueInMs !== undefined) {
       return { rule: 'waiting', because: `it is removed in ${describeMs(dueInMs)}, unless it comes back` };
     }
-    const found = `${votes.length} of the ${voters.length} voters have --heal-after and miss it`;
-    return { rule: 'waiting', because: `only ${found}, and a majority must` };
+    const found = `${votes.length} of the ${voters.length} voters have --heal-after and see the node as down`;
+    return { rule: 'waiting', because: `only ${found}, but a majority is needed` };
   }
 
   #ask(lost: Lost): Promise<Answers> {

@@ -181,5 +181,7 @@ function oneAtATime(_: Lost, { topology, isUp }: Situation): string | undefined 
     const needed = [...owners, ...sender, ...topology.targetOwners(keyspace, range.partition)];
     return needed.every((member) => isVacant(member) || isUp(member));
   });
-  return restoring.length === 0 ? undefined : `the missing replicas of ${restoring.length} ranges are made first`;
+  return restoring.length === 0
+    ? undefined
+    : `the missing replicas of ${restoring.length} ranges must be restored first`;
 }

@@ -147,7 +147,7 @@ export class PurgeServer {
     const refused = this.#refusalOf(range, request);
     if (refused !== undefined) return reply(refused);
     const taken = (durable: boolean): void => {
-      if (!durable) return reply(refusal('STORAGE_FAILED', 'this node could not make it durable'));
+      if (!durable) return reply(refusal('STORAGE_FAILED', 'this node could not write the purge watermark to disk'));
       const answer = (isHeld: boolean): void => reply({ type: 'purge-reply', outcome: isHeld ? 'held' : 'clear' });
       if (type === 'purge-hints') void hints.keepsUpTo(bucket, upTo).then(answer);
       else answer(false);
@@ -174,6 +174,9 @@ export class PurgeServer {
     const minAgeMs = purgeAgeMs(this.#parts, range, clocks.certain.nowMs()) / 2;
     // One member whose clock is far ahead must not close the range to all writers.
     if (upTo.ms <= clocks.certain.nowMs() - minAgeMs) return undefined;
-    return refusal('STAMP_TOO_YOUNG', `${upTo.ms} is not ${minAgeMs} ms ago by this node's clock`);
+    return refusal(
+      'STAMP_TOO_YOUNG',
+      `the watermark must be at least ${minAgeMs} ms old by this node's clock, got the time ${upTo.ms}`,
+    );
   }
 }

@@ -51,7 +51,7 @@ function membersOf(state: TopologyState, { dataCentre, members, from }: CentreNa
   const what = from === undefined ? 'every node has a data centre' : `no node is in the data centre ${from}`;
   throw new RequestError(
     'UNKNOWN_MEMBER',
-    names === '' ? `${what}: none has a name yet` : `${what}: rename one of ${names}`,
+    names === '' ? `${what}: no data centre has a name yet` : `${what}: rename one of ${names}`,
   );
 }
 

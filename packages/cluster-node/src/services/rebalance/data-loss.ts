@@ -28,7 +28,7 @@ export function dataLoss(
       ? []
       : [`${keyspace.name} (${partitions.slice(0, maxNamedPartitions).join(', ')}${more})`];
   });
-  const tooFew = `without ${names} too few replicas are left of these partitions to know all that was acknowledged`;
+  const tooFew = `without ${names} too few replicas are left of these partitions, so acknowledged writes may be lost`;
   const reasons = [describeRisks(risks), ranges.length > 0 ? `${tooFew}: ${ranges.join('; ')}` : ''];
   const away = risks.some(({ needsConsent }) => needsConsent) ? 'the nodes that are down' : names;
   const remedy = `Bring ${away} back, or accept the loss with --accept-data-loss, or with KV_ACCEPT_DATA_LOSS=true for kv join`;

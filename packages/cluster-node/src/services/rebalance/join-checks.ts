@@ -32,7 +32,7 @@ export function checkCanJoin(
   }
   const others = members.filter((member) => member.name !== instead);
   if (others.length >= maxMembers) {
-    throw new RequestError('TOO_MANY_MEMBERS', `a cluster has at most ${maxMembers} nodes`);
+    throw new RequestError('TOO_MANY_MEMBERS', `a cluster must have at most ${maxMembers} nodes`);
   }
   const there = others.find((member) => member.address === address);
   const toRename = `give it a name of its own, with --node NAME or kv invite --new NAME=${address}`;

@@ -81,7 +81,7 @@ describe('several members on each machine', () => {
     ] as const) {
       const more = () => changeKeyspace(first, idOf('1'), { kind, name, replicas: 4, settings: {} });
       expect(more).toThrow(expect.objectContaining({ code: 'INVALID_KEYSPACE' }));
-      expect(more).toThrow(`3 machines or racks, and each of the 4 replicas of keyspace ${name} needs its own`);
+      expect(more).toThrow(`3 machines or racks, and each of the 4 replicas of keyspace ${name} needs a separate one`);
     }
   });
 

@@ -73,7 +73,7 @@ describe('a server that was admitted and did not start', () => {
   });
 
   it('does not count as a remaining member when another wants to leave', () => {
-    expect(() => changed(first, { kind: 'remove', name: 'm3' })).toThrow('or have one take its place');
+    expect(() => changed(first, { kind: 'remove', name: 'm3' })).toThrow('or replace the node');
     expect(() => changed(joined, { kind: 'leave', name: 'm3' })).toThrow('without m3 there are 2 nodes for its data');
     expect(changed(joined, { kind: 'leave', name: 'm4' }).elastic?.leaving).toEqual([3]);
   });

@@ -143,7 +143,7 @@ function* changedBy(state: TopologyState, change: Exclude<MemberChange, Join>, s
         { ...state, keyspaces },
         leaver,
         staying,
-        `have one take its place: kv invite --replace ${leaver.name}${adviceOnLostCentre(state, [leaver.id], stateOf)}`,
+        `replace the node: kv invite --replace ${leaver.name}${adviceOnLostCentre(state, [leaver.id], stateOf)}`,
       );
       const gone = [change.name, ...alongWith].map((name) => deadNamed(state, name, stateOf));
       return yield* withoutDead(state, gone, change, stateOf, { by: change.isHealing ? 'healing' : 'operator' });
@@ -217,7 +217,7 @@ function* joined(
   if (known !== undefined) return withAddress(state, known, member.address, stateOf);
   if (dataCentre !== undefined && member.dataCentre !== dataCentre) {
     const why = `${instead} was in the data centre ${dataCentre}, and its replicas belong there`;
-    throw new RequestError('NOT_SUPPORTED', `${why}: do not name another one`);
+    throw new RequestError('NOT_SUPPORTED', `${why}: do not name another data centre`);
   }
   checkCanJoin(state, member, instead, stateOf);
   // A server that returns or replaces another one takes no copies to a new place.
@@ -290,7 +290,7 @@ function leaving(state: TopologyState, leaver: TopologyMember, isAutomatic: bool
   if (isAutomatic) checkFewerWanted(state);
   checkEnoughRemain(state, leaver, stayingOwners(state), 'lower the number of replicas');
   const others = members.filter((member) => member !== leaver);
-  checkUp(state, others, stateOf, 'nobody leaves before it is back, or replicas would be too few');
+  checkUp(state, others, stateOf, 'no node can leave before it is back, because too few replicas would remain');
   const next = { ...state, epoch: epoch + 1, elastic: { ...elastic, leaving: [...elastic.leaving, index] } };
   return withLeaveMarked(next, leaver, isAutomatic);
 }
@@ -311,7 +311,7 @@ function* weighed(
   const owned = owners.filter((owner) => members[owner] === member).length;
   const due = (partitions * weight) / (others + weight);
   if (member.weight === weight && (owned === 0 || Math.abs(owned - due) < 1)) return state;
-  checkUp(state, members, stateOf, 'nobody gets another part of the data before it is back');
+  checkUp(state, members, stateOf, 'no weight can change before it is back');
   const withWeight = (its: number): TopologyMember[] =>
     members.map((each) => (each === member ? { ...each, weight: its } : each));
   // Calling moves off restores a member's share, but not its weight. So the weight behind the current ring is derived

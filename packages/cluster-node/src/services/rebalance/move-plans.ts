@@ -245,7 +245,7 @@ export function changePlan(state: TopologyState, change: PlanChange): TopologySt
 function calledOff(state: TopologyState, elastic: Elastic): TopologyState {
   const { ringBefore, leaving, moving } = elastic;
   if (moving.some(({ owners }) => owners.includes(vacant))) {
-    throw new RequestError('MEMBER_DOWN', 'replicas of a lost node are restored: this cannot be called off');
+    throw new RequestError('MEMBER_DOWN', 'the replicas of a lost node are being restored, which cannot be cancelled');
   }
   const ringMembers = new Set(ringBefore);
   const newcomers = [...state.members.keys()].filter((index) => !ringMembers.has(index));
@@ -256,7 +256,7 @@ function calledOff(state: TopologyState, elastic: Elastic): TopologyState {
     const resized = newcomers.length > 0 ? undefined : state.keyspaces.find(isResized);
     if (resized === undefined) return state;
     const why = `only the replication factor of keyspace ${resized.name} changes`;
-    throw new RequestError('NOT_SUPPORTED', `${why}: give it the replicas that it had before`);
+    throw new RequestError('NOT_SUPPORTED', `${why}: to undo that, set its previous number of replicas`);
   }
   const members = { ...state, elastic: { ...elastic, leaving: newcomers, paused: false } };
   const next = withRing(members, { owners: ringBefore });

@@ -33,7 +33,7 @@ function answered(more: {
 describe('the sender of a range', () => {
   it('refuses a request for another step, or from another member', () => {
     expect(answered({ since: 4 })).toMatchObject([
-      { code: 'NOT_AN_OWNER', message: expect.stringContaining('no such step') as string },
+      { code: 'NOT_AN_OWNER', message: expect.stringContaining('does not know the requested step') as string },
     ]);
     expect(answered({ isForReceiver: false })).toMatchObject([{ code: 'NOT_AN_OWNER' }]);
   });

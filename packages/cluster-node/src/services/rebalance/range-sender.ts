@@ -62,9 +62,10 @@ export function sendRange(
   const keyspace = store.current.keyspaceById(range.keyspaceId);
   const { step } = store.current.moveOf(range) ?? {};
   if (keyspace === undefined || step?.since !== message.since) {
-    return reply(refusal('NOT_AN_OWNER', 'this node knows of no such step of the range'));
+    return reply(refusal('NOT_AN_OWNER', 'this node does not know the requested step of the move of this range'));
   }
-  if (!ownership.givesTo(from, range)) return reply(refusal('NOT_AN_OWNER', 'the range is not for who asked'));
+  if (!ownership.givesTo(from, range))
+    return reply(refusal('NOT_AN_OWNER', 'this node does not send this range to the requesting node'));
   if (message.type === 'change-log-read') return reply(readChangeLog(parts, range, message));
   // An owner that has lost records repairs them before it sends its copy. If it only helps to fill a place of an eventual
   // keyspace, it just reports its losses, because other owners have those records.
@@ -73,7 +74,7 @@ export function sendRange(
   if (mustBeWhole && losses.of(range).length > 0) return reply(lostRefusal);
   const failed = (error: unknown): void =>
     failures.writeFailed(error, (code) =>
-      reply(refusal(code, 'this node could not read or store what it was asked for')),
+      reply(refusal(code, 'this node could not read or store the requested records')),
     );
   if (message.type === 'copy-range') readPage(parts, scans, range, recordsIn(keyspace), message).then(reply, failed);
   else handOver(parts, range, isStrong, reply, failed);
@@ -93,7 +94,7 @@ function handOver(
 ): void {
   const { engine, store, timers } = parts;
   store.adoptDurably(store.current.state, (stored) => {
-    if (!stored) return reply(refusal('DISK_FULL', 'this node could not make the topology durable'));
+    if (!stored) return reply(refusal('DISK_FULL', 'this node could not write the topology to disk'));
     engine.batch([]).then(() => timers.set(0, () => reply(marksOf(parts, range, isStrong))), failed);
   });
 }

@@ -39,8 +39,8 @@ export function* recovered(
 ): Steps<TopologyState> {
   const gone = options.lost.map((name) => deadNamed(state, name, stateOf));
   if (!needsRecovery(state, gone)) {
-    const why = 'most nodes that decide about the topology are left';
-    const remedy = `remove or replace the lost ones, one after the other${adviceOnLostCentre(state, gone, stateOf)}`;
+    const why = 'a majority of the voters remains, so no recovery is needed';
+    const remedy = `remove or replace the lost nodes, one after the other${adviceOnLostCentre(state, gone, stateOf)}`;
     throw new RequestError('MEMBER_ALIVE', `${why}: ${remedy}`);
   }
   return yield* withoutDead(beforeLargeRemoval(state, gone), gone, options, stateOf);
@@ -94,7 +94,7 @@ export function answers(state: MemberState): boolean {
 export function deadNamed(state: TopologyState, name: string, stateOf: StateOf): string {
   const { id } = memberNamed(state, name);
   if (answers(stateOf(id))) {
-    throw new RequestError('MEMBER_ALIVE', `${name} answers: have it leave, or stop it first`);
+    throw new RequestError('MEMBER_ALIVE', `${name} is still running: let it leave the cluster, or stop it first`);
   }
   return id;
 }

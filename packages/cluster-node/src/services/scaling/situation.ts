@@ -64,7 +64,8 @@ export function describeSituation(parts: SituationParts, known: Known): Describe
     const leaving = isLeaving(id, state) && ({ leaving: mayCancel(id) ? 'automatic' : 'manual' } as const);
     return [seesMoves ? { ...load, bytes, rack, weight, ...leaving } : load];
   });
-  const silent = loads.length + down.length < counted.length ? 'some nodes have not told their load yet' : undefined;
+  const silent =
+    loads.length + down.length < counted.length ? 'some nodes have not reported their load yet' : undefined;
   const moves = movesIn(topology, allDown, room);
   const { count } = known.starting;
   const staying = countStaying(state);

@@ -217,10 +217,15 @@ function readCursor(bytes: Uint8Array, prefix: Uint8Array): ChangesCursor {
     cursor = decodeChangesCursor(bytes);
   } catch (error) {
     if (!(error instanceof WireError)) throw error;
-    throw new RequestError('INVALID_CURSOR', 'this is not a cursor of changes: pass one unchanged', { cause: error });
+    throw new RequestError('INVALID_CURSOR', 'the cursor is not valid: pass a cursor of the change feed unchanged', {
+      cause: error,
+    });
   }
   if (cursor.filter === scanFilter({ prefix })) return cursor;
-  throw new RequestError('INVALID_CURSOR', 'the cursor belongs to another prefix: pass the same one');
+  throw new RequestError(
+    'INVALID_CURSOR',
+    'the cursor belongs to another prefix: pass the prefix that the cursor was made with',
+  );
 }
 
 /** Returns the refusals that a listing survives, and throws the others. */

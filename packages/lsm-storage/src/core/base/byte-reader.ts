@@ -65,7 +65,7 @@ export class ByteReader {
       if (byte < 0x80) return value <= Number.MAX_SAFE_INTEGER ? value : this.#malformed('a number is out of range');
       scale *= 0x80;
     }
-    return this.#malformed('a number has no end');
+    return this.#malformed('a variable-length number is not terminated');
   }
 
   /** A view of the next bytes. */

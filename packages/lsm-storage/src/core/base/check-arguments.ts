@@ -75,9 +75,9 @@ export function checkName(what: string, name: string): void {
   // A number, such as a timestamp, is a valid name.
   if (!Number.isFinite(name) && typeof name !== 'bigint') checkType(`the name of a ${what}`, name, 'string');
   if (isName(name)) return;
-  const needed = 'letters, digits, ".", "_" and "-", at most 100 of them and no "." or "-" in front';
+  const needed = '1 to 100 letters, digits, ".", "_" or "-", and must not start with "." or "-"';
   throw new StorageError(
     'INVALID_ARGUMENT',
-    `the name of a ${what} has ${needed}, got ${JSON.stringify(String(name))}`,
+    `the name of a ${what} must have ${needed}, got ${JSON.stringify(String(name))}`,
   );
 }

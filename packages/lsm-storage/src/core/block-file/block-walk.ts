@@ -66,7 +66,8 @@ export class BlockWalk {
     const header = await this.#reader.read(position, BLOCK_HEADER_BYTES, this.#disk);
     const storedLength = storedLengthOf(header);
     const end = position + BLOCK_HEADER_BYTES + storedLength;
-    if (header.length < BLOCK_HEADER_BYTES || end > this.#limit) this.#damaged('a block does not end where blocks end');
+    if (header.length < BLOCK_HEADER_BYTES || end > this.#limit)
+      this.#damaged('a block runs past the end of the blocks in the file');
     const block = await this.#reader.read(position, BLOCK_HEADER_BYTES + storedLength, this.#disk);
     const pointer = { position, storedLength };
     checkBlock(block, pointer, this.#file.number, this.#file.path);

@@ -83,7 +83,7 @@ export function checkBlock(block: Uint8Array, pointer: BlockPointer, number: num
     throw new CorruptionError(file, position, 'a block does not match its checksum');
   }
   if (storedLengthOf(block) !== storedLength || rawLengthOf(block) > MAX_RAW_BYTES) {
-    throw new CorruptionError(file, position, 'a block has other lengths than its pointer or its limit says');
+    throw new CorruptionError(file, position, 'the length of a block differs from its pointer, or exceeds the limit');
   }
 }
 
@@ -157,10 +157,10 @@ function decompress(stored: StoredBytes, raw: Uint8Array, codec: Codec, place: P
     throw new CorruptionError(place.file, place.offset, 'a block cannot be decompressed', { cause });
   }
   if (length === raw.length) return raw;
-  throw new CorruptionError(place.file, place.offset, `a block of ${raw.length} bytes has ${length}`);
+  throw new CorruptionError(place.file, place.offset, `a block should have ${raw.length} bytes, but has ${length}`);
 }
 
 function withLength(raw: Uint8Array, length: number, place: Place): Uint8Array {
   if (raw.length === length) return raw;
-  throw new CorruptionError(place.file, place.offset, `a block of ${length} bytes has ${raw.length}`);
+  throw new CorruptionError(place.file, place.offset, `a block should have ${length} bytes, but has ${raw.length}`);
 }

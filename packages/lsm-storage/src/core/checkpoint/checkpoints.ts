@@ -253,7 +253,7 @@ export class Checkpoints {
   }
 
   #assertNotStopped(): void {
-    if (this.#stopped) throw new StorageError('CLOSED', 'the checkpoint was given up because the engine closes');
+    if (this.#stopped) throw new StorageError('CLOSED', 'the checkpoint was cancelled because the engine is closing');
   }
 }
 

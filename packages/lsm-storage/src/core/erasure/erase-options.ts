@@ -109,7 +109,7 @@ function checkedCut(cut: ErasureCut, reached: ErasureCut): ErasureCut {
 }
 
 function checkedRange(range: KeyRange): KeyRange {
-  checkType('a range of except', range, 'object');
+  checkType('each range in except', range, 'object');
   const { from, to } = range;
   checkBytes('key', from);
   if (to !== undefined) checkBytes('key', to);

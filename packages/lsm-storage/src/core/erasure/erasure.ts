@@ -161,5 +161,10 @@ function obstacleOf(error: unknown): ErasureObstacle {
     return { kind: 'corruption', path: error.file, message: `${error.message}: repair the file first`, error };
   }
   if (!isDiskFull(error)) throw error;
-  return { kind: 'no-room', path: '', message: `the erasure lacks room (${error.message}): free disk space`, error };
+  return {
+    kind: 'no-room',
+    path: '',
+    message: `the disk is too full for the erasure (${error.message}): free disk space`,
+    error,
+  };
 }

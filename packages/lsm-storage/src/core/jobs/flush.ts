@@ -53,7 +53,8 @@ async function writeEntries(memtable: Memtable, disposal: Disposal, ports: JobPo
     writer.add(kept);
     if (!writer.full) continue;
     await writer.drain();
-    if (ports.control.cancelled()) throw new StorageError('CLOSED', 'the flush was given up because the engine closes');
+    if (ports.control.cancelled())
+      throw new StorageError('CLOSED', 'the flush was cancelled because the engine is closing');
   }
 }
 

@@ -171,7 +171,7 @@ export class JobRunner {
     try {
       return (this.#options.purge?.rules(ALL_KEYS) ?? []).map(copyRule);
     } catch (cause) {
-      const message = 'purge.rules failed; tombstones with meta stay until it gives rules again';
+      const message = 'purge.rules failed; tombstones with meta are not purged until a call of it succeeds';
       this.#rulesFailure = new StorageError('INVALID_ARGUMENT', message, { cause });
       return [];
     }

@@ -173,7 +173,8 @@ export class Maintenance {
       isAbandoned = true;
       if (result === undefined) throw error;
     }
-    if (result === undefined) throw new StorageError('DISK_FULL', 'the disk had no room to flush these writes alone');
+    if (result === undefined)
+      throw new StorageError('DISK_FULL', 'the disk is too full to flush these writes separately');
     return result;
   }
 

@@ -221,7 +221,11 @@ export class PlanRunner {
     try {
       this.#options.onCompaction?.(progress);
     } catch (cause) {
-      this.#listenerFailure = new StorageError('INVALID_ARGUMENT', 'onCompaction must not throw, and did', { cause });
+      this.#listenerFailure = new StorageError(
+        'INVALID_ARGUMENT',
+        'the onCompaction callback must not throw, but threw an error',
+        { cause },
+      );
     }
   }
 }

@@ -132,7 +132,7 @@ export function packedValueAt(slab: Uint8Array, start: number, end: number): Pac
 
 /** Returns the size of the entry at `at`. Throws a `CorruptionError` if it is malformed or extends past `end`. */
 export function checkedLengthAt(slab: Uint8Array, at: number, end: number, place: Place): number {
-  if (end - at < HEAD_BYTES) throw malformed(place, 'an entry ends within its head');
+  if (end - at < HEAD_BYTES) throw malformed(place, 'an entry ends within its header');
   const kind = kindAt(slab, at);
   if (kind < KIND_PUT || kind > KIND_PACKED_PUT) throw malformed(place, `there is no entry kind ${kind}`);
   const rest = restLengthAt(slab, at) ?? 0;
@@ -140,13 +140,13 @@ export function checkedLengthAt(slab: Uint8Array, at: number, end: number, place
     throw malformed(place, `an entry of kind ${kind} cannot have ${rest} bytes`);
   }
   const length = keyStartAt(slab, at) - at + keyLengthAt(slab, at) + metaLengthAt(slab, at) + rest;
-  if (length > end - at) throw malformed(place, `an entry of ${length} bytes has ${end - at}`);
+  if (length > end - at) throw malformed(place, `an entry should have ${length} bytes, but has ${end - at}`);
   if (kind === KIND_PACKED_PUT) checkPacked(slab, at + length - rest, rest, place);
   return length;
 }
 
 function checkPacked(slab: Uint8Array, start: number, length: number, place: Place): void {
-  if (length < PACKED_HEAD_BYTES) throw malformed(place, 'a packed value ends within its head');
+  if (length < PACKED_HEAD_BYTES) throw malformed(place, 'a packed value ends within its header');
   const { rawLength } = packedValueAt(slab, start, start + length);
   if (rawLength > MAX_VALUE_BYTES) throw malformed(place, `a packed value cannot have ${rawLength} bytes`);
 }

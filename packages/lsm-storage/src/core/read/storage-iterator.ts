@@ -157,7 +157,8 @@ export class StorageIterator implements IterableIterator<KeyedEntry>, AsyncItera
   seek(key: Uint8Array): void {
     this.#assertReady();
     checkBytes('key', key);
-    if (this.#interleave !== undefined) throw new StorageError('INVALID_ARGUMENT', 'interleaved ranges have no seek');
+    if (this.#interleave !== undefined)
+      throw new StorageError('INVALID_ARGUMENT', 'seek() is not supported on an iterator over interleaved ranges');
     const { key: start, inclusive, reverse } = this.#start;
     const order = start === undefined ? 1 : compareBytes(key, start) * (reverse ? -1 : 1);
     const from = order < 0 ? this.#start : { key: copyBytes(key), inclusive: order > 0 || inclusive, reverse };

@@ -76,13 +76,13 @@ function refuseLostManifest(state: ManifestState, { orphans, segments, foreign }
   if (state.flushedSequence > 0 || state.runs.length > 0) return;
   if (foreign !== undefined && state.openings?.length === 0) {
     const orElse = 'put the lost manifest back, or build a new one with repairStorage';
-    throw new CorruptionError(MANIFEST_FILE, 0, `it is new, but there is a commit log: ${orElse}`);
+    throw new CorruptionError(MANIFEST_FILE, 0, `the manifest is new, but a commit log exists: ${orElse}`);
   }
   if (orphans.length === 0) return;
   const [first] = segments;
   if (first !== undefined && first <= state.oldestSegment) return;
   const log = first === undefined ? 'and no commit log' : `and the commit log begins with ${segmentFileName(first)}`;
-  throw new CorruptionError(MANIFEST_FILE, 0, `it names no sorted run, but there are files of some, ${log}`);
+  throw new CorruptionError(MANIFEST_FILE, 0, `the manifest lists no sorted run, but there are run files ${log}`);
 }
 
 interface OpenFiles {

@@ -67,7 +67,7 @@ async function endKeptLogs(fileSystem: FileSystem): Promise<void> {
   const kept = new KeptSegments(fileSystem);
   await kept.endAll();
   if (kept.isEmpty) return;
-  throw new StorageError('IO_ERROR', `the log that is kept for others in ${KEPT_DIRECTORY} cannot be given up`);
+  throw new StorageError('IO_ERROR', `the kept log segments in ${KEPT_DIRECTORY} cannot be removed`);
 }
 
 /** Once this share of a segment is replayed, its total number of entries is estimated. */
@@ -244,7 +244,7 @@ class LogReplay {
   #putBack(frame: Frame, file: string, lastSequence: number): void {
     const place = { file, offset: frame.position };
     if (frame.header.firstSequence <= this.#position.flushedSequence) {
-      throw new CorruptionError(file, frame.position, 'a part of its group is in a run, and a part is not');
+      throw new CorruptionError(file, frame.position, 'only a part of this group of writes was flushed to a run');
     }
     this.#memtable.adopt(frame.bytes, frame.start, frame.end, place);
     if (this.#memtable.lastSequence !== lastSequence) {
@@ -263,7 +263,11 @@ class LogReplay {
       throw new CorruptionError(file, end.position, what);
     }
     if (this.#found.strange.includes(number)) {
-      throw new CorruptionError(file, 0, `${end.what}; if it is not the store's, move it to another directory`);
+      throw new CorruptionError(
+        file,
+        0,
+        `${end.what}; if the file does not belong to the store, move it to another directory`,
+      );
     }
     if (end.laterFrame !== undefined) {
       const what = `${end.what}, and a valid frame follows at byte ${end.laterFrame}`;
@@ -312,7 +316,7 @@ function newerThanCopy(segment: number): CorruptionError {
 function foreign(segment: number, what: string): CorruptionError {
   const file = segmentFileName(segment);
   const restored = 'If a backup was copied over a newer store, empty the directory and copy the backup again';
-  const orElse = "with `recovery: 'point-in-time'` the store opens as of the manifest, and sets what is newer aside";
+  const orElse = "with `recovery: 'point-in-time'` the store opens as of the manifest, and sets the newer files aside";
   return new CorruptionError(file, 0, what, {
     message: `${file} does not belong to this store: ${what}. ${restored}; ${orElse}`,
   });

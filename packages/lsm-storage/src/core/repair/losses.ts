@@ -85,7 +85,7 @@ function searchFor(file: string, { files }: Store): Search {
     };
   }
   const what = 'only runs and value files can be cut out of a store; log and manifest need a repair or a restore';
-  throw new StorageError('INVALID_ARGUMENT', `${file} is no run and no value file: ${what}`);
+  throw new StorageError('INVALID_ARGUMENT', `${file} is neither a run nor a value file: ${what}`);
 }
 
 /** Includes runs that lost nothing, because the file stays as long as any run points to it. */

@@ -142,7 +142,7 @@ describe('repair', { timeout: soak.timeout }, () => {
     expect(reasons).toEqual({
       [`${runFileName(3)}.1.lost`]: `${runFileName(3)} is corrupted at byte 0: the checksum of the file header is wrong`,
       [`${valueFileName(4)}.1.lost`]: 'no live run points to it',
-      'manifest.db.1.lost': 'a manifest made from the files took its place',
+      'manifest.db.1.lost': 'it was replaced by a manifest rebuilt from the files',
     });
   });
 

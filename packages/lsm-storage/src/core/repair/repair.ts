@@ -75,7 +75,7 @@ export async function repair(ports: RepairPorts): Promise<RepairReport> {
   const lock = await fileSystem.lock(LOCK_FILE);
   try {
     const names = await fileSystem.list('');
-    if (!isStore(names)) throw new StorageError('NOT_FOUND', 'there is nothing of a store to repair');
+    if (!isStore(names)) throw new StorageError('NOT_FOUND', 'the directory contains no store');
     for (const name of names) if (name.startsWith(NEW_MANIFEST_FILE)) await fileSystem.remove(name);
     const manifest = await ports.openManifest(NEW_MANIFEST_FILE);
     try {
@@ -182,10 +182,13 @@ class Repair {
   async #completed({ live, superseded, misfits }: ChosenRuns): Promise<RunDescription[]> {
     for (const { run, complete } of superseded) {
       if (!complete)
-        this.#damaged.set(runFileName(run.number), 'it points into lost value files, and others have all of it');
+        this.#damaged.set(
+          runFileName(run.number),
+          'the run points into lost value files, and other runs hold all its entries',
+        );
     }
     for (const { run } of misfits)
-      this.#damaged.set(runFileName(run.number), 'its sequences overlap with those of others');
+      this.#damaged.set(runFileName(run.number), 'its sequence numbers overlap with those of other runs');
     this.#runLost ||= misfits.length > 0;
     const completed: RunDescription[] = [];
     for (const found of live) {
@@ -205,7 +208,7 @@ class Repair {
       dropped += entriesDropped;
     }
     this.#entriesDropped += dropped;
-    const why = `${dropped} of its values lay in lost value files; the rest of it was written anew`;
+    const why = `${dropped} of its values were in lost value files; its other entries were rewritten`;
     if (!complete) this.#damaged.set(runFileName(run.number), why);
     await this.#commit({ addedRuns, removedRuns: [run.number], forgottenRuns: [run.number] });
     return addedRuns.map((added) => added.run);
@@ -286,4 +289,4 @@ class Repair {
   }
 }
 
-const REPLACED = 'a manifest made from the files took its place';
+const REPLACED = 'it was replaced by a manifest rebuilt from the files';

@@ -90,7 +90,7 @@ export class BlockIndex {
       if ((bounds[i] as number) < (bounds[i - 1] as number)) throw malformed(place, 'separators overlap');
     }
     this.#separators = new KeySearch(reader.bytes(bounds[blocks - 1] as number), bounds);
-    if (!reader.atEnd) throw malformed(place, 'an index has bytes behind its end');
+    if (!reader.atEnd) throw malformed(place, 'an index has extra bytes after its end');
   }
 
   get blocks(): number {

@@ -48,7 +48,7 @@ export async function examineRun(
   }
   pages.finish();
   for (const range of scanner.ranges) summary.addRange(range);
-  if (summary.size === 0) throw new CorruptionError(file.path, 0, 'there is nothing in the run');
+  if (summary.size === 0) throw new CorruptionError(file.path, 0, 'the run is empty');
   const found = summary.describe();
   if (found.entries !== footer.entries || found.tombstones !== footer.tombstones) {
     const what = `the footer counts ${footer.entries} entries, ${footer.tombstones} of them tombstones`;

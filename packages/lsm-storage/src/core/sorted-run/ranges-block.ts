@@ -51,7 +51,7 @@ export async function readRanges(file: BlockFile, codec: Codec): Promise<StoredR
   for (let walked = await walk.next(); walked !== undefined; walked = await walk.next()) {
     const place = { file: file.path, offset: walked.pointer.position };
     if (walked.kind !== 'ranges' && walked.kind !== 'window')
-      throw new CorruptionError(place.file, place.offset, 'this is no block of ranges');
+      throw new CorruptionError(place.file, place.offset, 'the block is not a block of ranges');
     const list = walked.kind === 'ranges' ? ranges : windows;
     list.push(...decodeRanges(openBlock(walked.block, codec, place), place));
   }

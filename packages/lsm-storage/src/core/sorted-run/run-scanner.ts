@@ -118,7 +118,7 @@ export class RunScanner {
     if (walked === undefined) return undefined;
     const { pointer, kind, block } = walked;
     const place = { file: this.file.path, offset: pointer.position };
-    if (kind !== 'entries') throw new CorruptionError(place.file, place.offset, 'this is no block of entries');
+    if (kind !== 'entries') throw new CorruptionError(place.file, place.offset, 'the block is not a block of entries');
     this.#lastBlock = new EntriesBlock(openBlock(block, this.#codec, place), place);
     return { pointer, entries: this.#lastBlock };
   }

@@ -235,7 +235,7 @@ describe('value file', () => {
     for (const capacity of [0, 1 << 20]) {
       const cache = new BlockCache(capacity);
       const file = await ValueFile.open({ fileSystem: disk, codec: noCodec, cache }, description);
-      expect(() => file.read(pointer, 'disk')).toThrow('a block of 200 bytes has 100');
+      expect(() => file.read(pointer, 'disk')).toThrow('a block should have 200 bytes, but has 100');
     }
   });
 });

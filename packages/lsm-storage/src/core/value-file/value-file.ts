@@ -232,7 +232,8 @@ async function describe(file: BlockFile, pace?: Pace): Promise<ValueFileDescript
   const walk = new BlockWalk(file, { pace });
   let values = 0;
   for (let walked = await walk.next(); walked !== undefined; walked = await walk.next()) {
-    if (walked.kind !== 'value') throw new CorruptionError(file.path, walked.pointer.position, 'this is no value');
+    if (walked.kind !== 'value')
+      throw new CorruptionError(file.path, walked.pointer.position, 'the block is not a value');
     values++;
   }
   const [counted] = file.footer;

@@ -85,7 +85,7 @@ export function checkBatch(operations: readonly BatchOperation[]): number {
   let bytes = 0;
   for (const operation of operations) bytes += checkOperation(operation);
   if (bytes <= MAX_BATCH_BYTES) return bytes;
-  throw new StorageError('INVALID_ARGUMENT', `a batch has at most ${MAX_BATCH_BYTES} bytes, got ${bytes}`);
+  throw new StorageError('INVALID_ARGUMENT', `a batch must have at most ${MAX_BATCH_BYTES} bytes, got ${bytes}`);
 }
 
 function checkOperation(operation: BatchOperation): number {
@@ -107,7 +107,10 @@ function checkOperation(operation: BatchOperation): number {
 
 function unknownOperation(operation: { readonly type?: unknown }): StorageError {
   const got = String(operation.type);
-  return new StorageError('INVALID_ARGUMENT', `an operation is of type put, delete or delete-range, got ${got}`);
+  return new StorageError(
+    'INVALID_ARGUMENT',
+    `the type of an operation must be put, delete or delete-range, got ${got}`,
+  );
 }
 
 /** Throws `INVALID_ARGUMENT` for a bound that is not a valid key. `to` is `undefined` for no end. */
@@ -132,12 +135,12 @@ export function checkEntry(key: Uint8Array, meta: Uint8Array, value: Uint8Array,
   const range = `an integer from 0 to ${MAX_DEADLINE}`;
   throw new StorageError(
     'INVALID_ARGUMENT',
-    `a deadline is ${range} (milliseconds since 1970), got ${String(deadline)}`,
+    `a deadline must be ${range} (milliseconds since 1970), got ${String(deadline)}`,
   );
 }
 
 function checkLength(what: string, bytes: Uint8Array, max: number): void {
   checkBytes(what, bytes);
   if (bytes.length <= max) return;
-  throw new StorageError('INVALID_ARGUMENT', `a ${what} has at most ${max} bytes, got ${bytes.length}`);
+  throw new StorageError('INVALID_ARGUMENT', `a ${what} must have at most ${max} bytes, got ${bytes.length}`);
 }
