@@ -126,7 +126,7 @@ export function readNumber(options, name) {
   if (text === undefined) return {};
   const { from, to } = name === 'nodes' ? limits.nodes : limits.port;
   if (!/^\d+$/.test(text) || Number(text) < from || Number(text) > to) {
-    throw new Refusal(`--${name} needs a whole number from ${from} to ${to}, got "${text}"`);
+    throw new Refusal(`--${name} must be a whole number from ${from} to ${to}, got "${text}"`);
   }
   return /** @type {{ [key in Name]?: number }} */ ({ [name]: Number(text) });
 }
@@ -145,7 +145,7 @@ export function readAutoscale(options) {
     return { autoscale: { from, to } };
   }
   const { from: min, to: max } = limits.nodes;
-  throw new Refusal(`--autoscale needs two numbers of nodes from ${min} to ${max}, such as 3..6, got "${text}"`);
+  throw new Refusal(`--autoscale must be two numbers of nodes from ${min} to ${max}, such as 3..6, got "${text}"`);
 }
 
 /**

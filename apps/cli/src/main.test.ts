@@ -74,7 +74,7 @@ it('prints an error as JSON on standard error, with its code', async () => {
   onTestFinished(() => write.mockRestore());
   expect(await main(['start', '--nodes', 'many', '--json'], 'kv')).toBe(1);
   expect(JSON.parse(String(write.mock.lastCall?.[0]))).toEqual({
-    error: { code: 'USAGE', message: '--nodes needs a whole number from 1 to 32, got "many"' },
+    error: { code: 'USAGE', message: '--nodes must be a whole number from 1 to 32, got "many"' },
   });
 });
 
@@ -108,11 +108,14 @@ it.each([
   [['delete', '--prefix', '-x'], 'if -x is its value, write --prefix=-x'],
   [['--json', 'status'], 'write the command before --json'],
   [['completion', 'fish'], 'there is no completion for fish'],
-  [['start', '5'], 'cannot tell what 5 means here: write kv start --nodes 5'],
-  [['start', '--nodes', '0'], '--nodes needs a whole number from 1 to 32, got "0"'],
-  [['start', '--port=1e4'], '--port needs a whole number from 1024 to 65503, got "1e4"'],
-  [['start', '--cors', 'http://localhost:5173/'], '--cors needs origins such as http://localhost:5173, without a path'],
-  [['start', '--autoscale', '6..3'], '--autoscale needs two numbers of nodes from 1 to 32'],
+  [['start', '5'], 'unexpected argument 5: write kv start --nodes 5'],
+  [['start', '--nodes', '0'], '--nodes must be a whole number from 1 to 32, got "0"'],
+  [['start', '--port=1e4'], '--port must be a whole number from 1024 to 65503, got "1e4"'],
+  [
+    ['start', '--cors', 'http://localhost:5173/'],
+    '--cors must be origins such as http://localhost:5173, without a path',
+  ],
+  [['start', '--autoscale', '6..3'], '--autoscale must be two numbers of nodes from 1 to 32'],
   [['node', '2', '--port', '7500'], "Unknown option '--port': write kv node 2 --data DIR"],
 ])('refuses %j', async (argv, message) => {
   await expect(runCommand(argv, 'kv')).rejects.toMatchObject({

@@ -23,7 +23,7 @@ export function describeBrokenLinks(links: readonly BrokenLink[]): string[] {
       (phrase) => `${phrase}: ${advice}`,
     );
   return [
-    ...named(false, 'these nodes run, so check the network and the firewall between them'),
+    ...named(false, 'these nodes are running, so check the network and the firewall between them'),
     ...named(true, 'check the MTU of the path between them, or run sysctl net.ipv4.tcp_mtu_probing=1 on their servers'),
   ];
 }

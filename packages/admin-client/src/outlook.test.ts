@@ -11,7 +11,7 @@ it.each([
     { data: 0, availability: -1 },
     'too few replicas of some keys answer: requests that need a majority of all replicas may fail',
   ],
-  [{ data: -1, availability: -1 }, 'no node that answers has a replica of some keys'],
+  [{ data: -1, availability: -1 }, 'some keys have no replica on a reachable node'],
 ])('%j in words', (canLose, text) => {
   expect(describeOutlook({ canLose }, still)).toEqual([text]);
 });
@@ -21,14 +21,14 @@ it('tells whether a rack or a data centre can be lost', () => {
   const dataCentre = { data: true, availability: false, voters: false };
   expect(describeOutlook({ canLose: { data: 2, availability: 1, rack, dataCentre } }, still).slice(1)).toEqual([
     'any rack can fail, and requests still succeed',
-    'if a data centre fails, requests that need a majority of all replicas may fail, and most voters may be gone',
+    'if a data centre fails, requests that need a majority of all replicas may fail, and a majority of the voters may be lost',
   ]);
 });
 
 it('names the keyspaces that would lose keys with one data centre, and the command that mends each', () => {
   const canLose = { data: 2, availability: 1, unspread: [{ keyspace: 'orders', replicas: '3' }] };
   const mend =
-    'keyspace orders would lose keys with one data centre. To mend that: kv keyspace change orders --replicas 3 --spread';
+    'keyspace orders would lose keys if one data centre were lost. To fix that: kv keyspace change orders --replicas 3 --spread';
   expect(describeOutlook({ canLose }, still).slice(1)).toEqual([mend]);
   const members = [{ name: 'node-1', state: 'alive' }];
   expect(describeOutlook({ canLose, members }, still).slice(1)).toEqual([
@@ -111,7 +111,7 @@ it('names each pair that cannot talk, and does not blame a disk if no quorum is 
     { from: 'n3', to: 'n2', cause: 'large-frames' },
   ];
   expect(describeOutlook({ brokenLinks, canLose: { data: 2, availability: -1, reads: 1 } }, still)).toEqual([
-    'n1 cannot talk to n2, n3: these nodes run, so check the network and the firewall between them',
+    'n1 cannot talk to n2, n3: these nodes are running, so check the network and the firewall between them',
     'n3 cannot send large messages to n2: check the MTU of the path between them, or run sysctl net.ipv4.tcp_mtu_probing=1 on their servers',
     'no node can write to a majority of the replicas of some keys: some requests fail',
   ]);
@@ -129,7 +129,7 @@ it('describeOutlook names the idle cores of an overloaded node, unless one key c
   const linesFor = (health: object) => describeOutlook({ idleCores, members: [{ name: 'a1', health }] }, still);
   expect(linesFor({ overloaded: true })).toEqual([
     'a1 is overloaded: requests wait for CPU time; send fewer, or add nodes',
-    'server a has 16 cores, and its node serves on one. To use more: kv invite a --per-machine 8',
+    'server a has 16 cores, and its node uses one. To use more: kv invite a --per-machine 8',
   ]);
   expect(linesFor({ overloaded: true, hotKey: true })).toHaveLength(1);
   expect(linesFor({})).toEqual([]);
@@ -142,7 +142,7 @@ it('describeOutlook says what mends a server with two replicas', () => {
   };
   expect(linesFor(['a2'])).toEqual([
     'if a server fails, requests that need a majority of all replicas may fail',
-    'server a has two replicas of some keys. To mend that under load: kv leave a2 && kv plan --wait. Then, to use its cores again: kv invite a --per-machine 2',
+    'server a has two replicas of some keys. To fix that without downtime: kv leave a2 && kv plan --wait. Then, to use its cores again: kv invite a --per-machine 2',
   ]);
   expect(linesFor([], true)[1]).toMatch(/too few servers. Add one: kv invite --new HOST$/);
   expect(linesFor([])[1]).toMatch(/until the replicas have moved$/);

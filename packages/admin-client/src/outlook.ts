@@ -93,7 +93,7 @@ export function describeOutlook(status: unknown, plan: unknown, activity?: unkno
 
 function describeHealth({ name, state, health: { reason, slow } = {} }: Member): string[] {
   if (reason !== undefined)
-    return [`${name} ${state === 'down' ? 'has stepped back' : 'serves what it can'}: ${reason}`];
+    return [`${name} ${state === 'down' ? 'has stepped back' : 'is unhealthy, but still serves requests'}: ${reason}`];
   return slow ? [`${name} has a slow disk, so requests prefer the others`] : [];
 }
 
@@ -121,7 +121,7 @@ function describeCatchingUp(member: MemberActivity): string[] {
 }
 
 function describeLosable({ data, availability, reads = availability }: Losable, hasBrokenLinks: boolean): string {
-  if (data < 0) return 'no node that answers has a replica of some keys';
+  if (data < 0) return 'some keys have no replica on a reachable node';
   if (availability < 0 && reads >= 0 && hasBrokenLinks)
     return 'no node can write to a majority of the replicas of some keys: some requests fail';
   if (availability < 0 && reads >= 0) return 'too few replicas of some keys have disk space: some writes fail';
@@ -136,7 +136,7 @@ function describeDomain(domain: string, { data, availability, voters }: LosableD
   const harms = [
     ...(data ? [] : ['some keys may have no replica']),
     ...(data && !availability ? ['requests that need a majority of all replicas may fail'] : []),
-    ...(voters ? [] : ['most voters may be gone']),
+    ...(voters ? [] : ['a majority of the voters may be lost']),
   ];
   return `if a ${domain} fails, ${harms.join(', and ')}`;
 }
@@ -144,7 +144,7 @@ function describeDomain(domain: string, { data, availability, voters }: LosableD
 function describeUnspread(unspread: NonNullable<Losable['unspread']>, members: readonly Member[]): string[] {
   const lines = unspread.map(
     ({ keyspace, replicas }) =>
-      `keyspace ${keyspace} would lose keys with one data centre. To mend that: kv keyspace change ${keyspace} --replicas ${replicas}${replicas.includes('=') ? '' : ' --spread'}`,
+      `keyspace ${keyspace} would lose keys if one data centre were lost. To fix that: kv keyspace change ${keyspace} --replicas ${replicas}${replicas.includes('=') ? '' : ' --spread'}`,
   );
   const needsNames = lines.length > 0 && members.some(({ dataCentre }) => dataCentre === undefined);
   return needsNames ? ['some nodes have no data centre. Give them one first: kv data-centre NAME', ...lines] : lines;

@@ -19,7 +19,7 @@ it('says what holds the size, until when, and how long growing would take', () =
 it('names a shortage first, and leaves that may be cancelled', () => {
   const decision = { members: 9, needed: 15, growth: { members: 9, ms: 0 } };
   expect(describe({ decision, automaticLeaves: ['node-4'], bounds: { min: 3, max: 9, setBy: 'operator' } })).toEqual([
-    'the cluster needs 15 nodes, but may not have so many',
+    'the cluster needs 15 nodes, but is limited to fewer',
     'node-4 is leaving, and stays if the load returns',
     'growing to 9 nodes takes about 1 s once the servers run',
     'the bounds are 3 to 9 nodes, from kv autoscaler bounds',
@@ -47,7 +47,7 @@ it('describeScaling names idle cores only when it advises growth and does not ac
   const linesFor = (members: number, acts: boolean) =>
     describeScaling({ members: 3, decision: { members, acts } }, String, idleCores);
   expect(linesFor(5, false)).toEqual([
-    'server a has 8 cores, and its nodes serve on 2. To use more: kv invite a --per-machine 4',
+    'server a has 8 cores, and its nodes use 2. To use more: kv invite a --per-machine 4',
   ]);
   expect([...linesFor(3, false), ...linesFor(5, true)]).toEqual([]);
 });

@@ -34,7 +34,7 @@ export function describeScaling(
   const { needed, racks = [], hold, growth } = decision ?? {};
   const lines = automaticLeaves.map((name) => `${name} is leaving, and stays if the load returns`);
   if (racks.length > 0) lines.unshift(`the load needs a server in the rack ${racks.join(', and one in ')}`);
-  if (needed !== undefined) lines.unshift(`the cluster needs ${needed} nodes, but may not have so many`);
+  if (needed !== undefined) lines.unshift(`the cluster needs ${needed} nodes, but is limited to fewer`);
   // An autoscaler that acts adds servers, and `kv scale` cannot work with several nodes on one.
   if (decision?.acts === false && (needed ?? decision.members) > members) lines.push(...describeIdleCores(idleCores));
   if (hold !== undefined) {

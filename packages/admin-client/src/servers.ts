@@ -21,7 +21,7 @@ export function describeCrowdedServers(servers: CrowdedServers | undefined): str
     if (servers?.tooFew) return `${found}, because the cluster has too few servers. Add one: kv invite --new HOST`;
     if (leave.length === 0) return `${found}, until the replicas have moved`;
     const steps = [...leave.map((name) => `kv leave ${name}`), 'kv plan --wait'].join(' && ');
-    return `${found}. To mend that under load: ${steps}. Then, to use its cores again: kv invite ${host} --per-machine ${nodes}`;
+    return `${found}. To fix that without downtime: ${steps}. Then, to use its cores again: kv invite ${host} --per-machine ${nodes}`;
   });
 }
 
@@ -33,7 +33,7 @@ export function describeIdleCores(servers: readonly IdleCores[] = [], names?: re
   return servers
     .filter(({ nodes }) => names === undefined || nodes.some((name) => names.includes(name)))
     .map(({ host, cores, nodes, advised }) => {
-      const serving = nodes.length === 1 ? 'its node serves on one' : `its nodes serve on ${nodes.length}`;
+      const serving = nodes.length === 1 ? 'its node uses one' : `its nodes use ${nodes.length}`;
       return `server ${host} has ${cores} cores, and ${serving}. To use more: kv invite ${host} --per-machine ${advised}`;
     });
 }

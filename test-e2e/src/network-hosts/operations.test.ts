@@ -370,7 +370,7 @@ describe.skipIf(whyNot !== undefined)(`docs/operations${whyNot ? ` (${whyNot})` 
       await until(haveAll(4));
       await stop(heir);
       await until(isDown);
-      expect(await type(singleMachine, remove)).toContain('the others restore the replicas that node-2 had');
+      expect(await type(singleMachine, remove)).toContain('the other nodes restore the replicas that node-2 had');
       await until(haveAll(3));
       expect(await type(singleMachine, `curl --silent --fail ${key}`)).toBe('hello');
     },

@@ -186,8 +186,8 @@ describe.skipIf(!isInstalled(root))('npm start', { timeout: 600_000 }, () => {
       expect(await ended(refused.child)).not.toBe(0);
       expect(refused.output()).not.toContain('building');
     }
-    await many.shows('--nodes needs a whole number from 1 to 32, got "1000"');
-    await high.shows('--port needs a whole number from 1024 to 65503, got "99999"');
+    await many.shows('--nodes must be a whole number from 1 to 32, got "1000"');
+    await high.shows('--port must be a whole number from 1024 to 65503, got "99999"');
     await nameless.shows('--data needs the name of a folder');
     const unwritable = npm('start', '--', '--data', join(file, 'below'));
     expect(await ended(unwritable.child)).not.toBe(0);

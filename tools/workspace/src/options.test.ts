@@ -43,18 +43,20 @@ describe('the options of npm start', () => {
 
   it.each(['three', '-1', '2.5', '', '1e3', '0', '33', '1000'])('are numbers of nodes, not %j', (text) => {
     const { options } = parseOptions([`--nodes=${text}`], {}, start);
-    expect(() => readNumber(options, 'nodes')).toThrow(`--nodes needs a whole number from 1 to 32, got "${text}"`);
+    expect(() => readNumber(options, 'nodes')).toThrow(`--nodes must be a whole number from 1 to 32, got "${text}"`);
   });
 
   it.each(['0', '80', '65504', '99999'])('are ports, not %j', (text) => {
     const { options } = parseOptions(['--port', text], {}, start);
-    expect(() => readNumber(options, 'port')).toThrow(`--port needs a whole number from 1024 to 65503, got "${text}"`);
+    expect(() => readNumber(options, 'port')).toThrow(
+      `--port must be a whole number from 1024 to 65503, got "${text}"`,
+    );
   });
 
   it.each(['3', '3..', '..6', '6..3', '0..3', '3..33', '3..5..6', '3-6', ''])('refuse --autoscale %j', (text) => {
     const wrong = new Map([['autoscale', text]]);
     expect(() => readAutoscale(wrong)).toThrow(
-      `--autoscale needs two numbers of nodes from 1 to 32, such as 3..6, got`,
+      `--autoscale must be two numbers of nodes from 1 to 32, such as 3..6, got`,
     );
     expect(readAutoscale(new Map([['autoscale', '3..6']]))).toEqual({ autoscale: { from: 3, to: 6 } });
     expect(readAutoscale(new Map())).toEqual({});

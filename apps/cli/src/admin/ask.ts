@@ -39,7 +39,7 @@ export function answerOf(address: string, { status, headers, body }: JsonAnswer)
   if (status < 300) return body ?? { behind: JSON.parse(String(headers['kv-behind'] ?? '[]')) as unknown };
   const { detail, code } = (body ?? {}) as { readonly detail?: string; readonly code?: string };
   if (isUnknownRequest(code, detail)) throw needsUpgrade(address);
-  throw new CommandError(detail ?? `${address} answers ${status}`, code);
+  throw new CommandError(detail ?? `${address} answered with HTTP status ${status}`, code);
 }
 
 /** True if the node lacks the route, a parameter or a field. The command writes these itself, so the node must be older. */

@@ -15,7 +15,7 @@ export function consequencesOf(keyspace: Settings, change: ChangedKeyspace): str
     ...(weakness === undefined ? [] : [`Keyspace ${keyspace.name} survives no failure: ${weakness}.`]),
     ...(change.ttlMs === undefined
       ? []
-      : ['Existing deadlines stay, and a value without one keeps living: --ttl applies only to later writes.']),
+      : ['Existing deadlines stay, and a value without a deadline never expires: --ttl applies only to later writes.']),
   ];
 }
 

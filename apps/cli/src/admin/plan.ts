@@ -70,7 +70,7 @@ export async function reportMove(
   { wait, kv }: { readonly wait: boolean; readonly kv: string },
 ): Promise<Report> {
   if (wait) warn(begun);
-  const message = wait ? 'all replicas are in place' : `${begun}: ${kv} plan --wait shows how far it is`;
+  const message = wait ? 'all replicas are in place' : `${begun}: ${kv} plan --wait shows the progress`;
   return { text: printable(message), json: { message, ...(wait && { plan: await awaitStill(endpoint) }) } };
 }
 

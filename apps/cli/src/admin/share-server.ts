@@ -27,7 +27,7 @@ export async function askCluster(folder: ClusterFolder): Promise<StatusView | un
     if (!(error instanceof CommandError)) throw error;
   }
   warn(
-    `the cluster does not answer, so its nodes are taken from ${folder.path}. If it runs with --autoscale, turn that off`,
+    `the cluster does not answer, so the list of nodes is read from ${folder.path}. If the nodes run with --autoscale, turn that option off`,
   );
   return undefined;
 }
@@ -41,7 +41,7 @@ export async function confirmSharing(
   const { decision, bounds } = status?.scaling ?? {};
   if (folder.perMachine > 1 || !(decision?.acts ?? bounds?.setBy === 'options')) return;
   await confirm(
-    'the autoscaler is on, but kv scale cannot work with several nodes on a server, so you must stop it',
+    'the autoscaler is on, but kv scale cannot work with several nodes on a server, so you must stop kv scale',
     yes,
   );
 }
@@ -70,7 +70,7 @@ export function layOutFilling(
   }
   if (running.length > count) {
     throw usageError(
-      `--per-machine must be at least ${running.length}, the nodes on ${host}, got ${count}: kv leave removes a node`,
+      `--per-machine must be at least ${running.length}, the number of nodes on ${host}, got ${count}: kv leave removes a node`,
     );
   }
   const members = status?.members ?? folder.members;

@@ -25,10 +25,7 @@ export function findTlsEndpoint(folder: string | undefined): Endpoint {
   const endpoint = findEndpoint(folder);
   if (endpoint.tls !== undefined) return endpoint;
   const nodes = endpoint.addresses.join(', ');
-  throw new CommandError(
-    `the nodes at ${nodes} ask nobody for a token, only nodes that speak TLS do: ${nameAnother}`,
-    'NOT_SUPPORTED',
-  );
+  throw new CommandError(`the nodes at ${nodes} do not use TLS, and tokens need TLS: ${nameAnother}`, 'NOT_SUPPORTED');
 }
 
 export interface Destination {

@@ -63,6 +63,8 @@ function keepCopy(path: string): boolean {
   const text = readPem(path);
   const copy = `${path}.${hashOf(text).slice(0, 8)}.old`;
   writeWhole([{ path: copy, kind, text }]);
-  warn(`${path} has no certificate beside it, so the old key is kept as ${copy}: delete that if nothing needs it`);
+  warn(
+    `${path} has no certificate beside it, so the old key is kept as ${copy}: delete that file if no client needs the key`,
+  );
   return true;
 }

@@ -274,7 +274,7 @@ export class ClusterFolder {
   async certifyClient(name: string): Promise<ClientCertificate> {
     if (!clientNamePattern.test(name) || name.toLowerCase() === 'ca') {
       throw new CommandError(
-        `a client's name has 1 to 64 letters, digits, dots, - and _, and is not ca, got ${JSON.stringify(name)}`,
+        `a client's name must have 1 to 64 letters, digits, dots, - and _, and must not be "ca", got ${JSON.stringify(name)}`,
         'USAGE',
       );
     }

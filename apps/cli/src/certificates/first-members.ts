@@ -20,7 +20,8 @@ export function layOutCluster(
   witnesses: readonly string[] = [],
 ): TopologyConfig {
   const servers = [...typed, ...witnesses].map((each) => readServer(each));
-  if (servers.some(({ host }) => isShared(host))) throw usageError('a new cluster needs the name of each server');
+  if (servers.some(({ host }) => isShared(host)))
+    throw usageError('each server of a new cluster must have its own host name, without a wildcard');
   const laidOut =
     perMachine === 1 ? layOutServers(servers) : layOutMachines(servers.slice(0, typed.length), perMachine);
   const storing = laidOut.slice(0, typed.length * perMachine);
@@ -40,7 +41,9 @@ function checkWitness(witness: MemberConfig, storing: readonly MemberConfig[]): 
   // The ring places a keyspace whose servers cannot be counted by data centre, and it uses every member.
   const unnamed = storing.find(({ dataCentre }) => dataCentre === undefined);
   if (unnamed !== undefined)
-    throw usageError(`beside a witness, each server needs a data centre: write ${unnamed.address}@DATA-CENTRE/RACK`);
+    throw usageError(
+      `in a cluster with a witness, each server needs a data centre: write ${unnamed.address}@DATA-CENTRE/RACK`,
+    );
   const reason = whyNoWitness(witness, storing);
   if (reason !== undefined) throw usageError(reason);
 }
@@ -56,7 +59,7 @@ function partitionsFor(members: number): number {
 
 function layOutMachines(servers: readonly TypedServer[], perMachine: number): MemberConfig[] {
   const machines = new Set(servers.map(({ host }) => host.toLowerCase())).size;
-  const why = 'or one would hold two replicas of a key';
+  const why = 'or one of them would hold two replicas of a key';
   if (machines < 3) throw usageError(`--per-machine needs at least three machines, ${why}`);
   if (machines < servers.length) throw usageError('with --per-machine, name each machine once');
   const members = servers.reduce<MemberConfig[]>((all, each) => [...all, ...layOutMachine(each, perMachine, all)], []);

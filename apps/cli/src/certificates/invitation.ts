@@ -48,7 +48,7 @@ export function readInvitation(line: string): Invitation {
   const [start, content = '', checksum] = line.replaceAll(/\s/g, '').split('.');
   if (`${start}.` !== invitationStart) {
     throw new CommandError(
-      `this is no invitation: invitations begin with ${invitationStart}, and kv init and kv invite print them`,
+      `this is not an invitation: invitations begin with ${invitationStart}, and kv init and kv invite print them`,
       'INVALID_INVITATION',
     );
   }

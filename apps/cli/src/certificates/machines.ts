@@ -34,7 +34,8 @@ export function layOutMachine(
   isInstance: InstanceTest = () => true,
 ): MemberConfig[] {
   const { host, port } = server;
-  if (isShared(host)) throw usageError('a machine with several nodes needs its own name or address');
+  if (isShared(host))
+    throw usageError('a machine with several nodes must have its own name or address, without a wildcard');
   if (port + count > 65_536)
     throw usageError(`${count} nodes need ${count} ports from ${port} on: choose a lower port`);
   const label = server.name ?? labelFor(host, known, isInstance);

@@ -21,7 +21,7 @@ export function readServer(text: string, usualPort: number = defaultPort): Typed
   const place = { ...(rack !== undefined && { rack }), ...(dataCentre !== undefined && { dataCentre }) };
   if (host !== undefined && port > 0 && port < 65_536) return { name, host, port, hasPort, place };
   const details = `with the name in lowercase and an IPv6 address in brackets, got ${JSON.stringify(text)}`;
-  throw usageError(`a server is written [NAME=]HOST[:PORT][@[DATA-CENTRE/]RACK], ${details}`);
+  throw usageError(`a server must be written [NAME=]HOST[:PORT][@[DATA-CENTRE/]RACK], ${details}`);
 }
 
 /** True if the address stands for all servers of a domain, as `*.kv.default.svc` does. */

@@ -22,6 +22,6 @@ export function whyNoWitness(server: MemberConfig, members: readonly MemberConfi
   const neighbour = storingMembers(members).find(({ dataCentre }) => dataCentre === server.dataCentre);
   return (
     neighbour &&
-    `${server.name} is no witness while ${neighbour.name} stores data in ${server.dataCentre}: give it a data centre of its own`
+    `${server.name} is not a witness while ${neighbour.name} stores data in ${server.dataCentre}: give it a data centre of its own`
   );
 }

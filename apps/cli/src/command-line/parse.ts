@@ -45,12 +45,12 @@ export function parseCommandLine(
   for (const [name, { choices }] of Object.entries(options)) {
     const value = values[name];
     if (typeof value !== 'string' || choices === undefined || choices.includes(value)) continue;
-    throw usageError(`--${name} takes one of ${choices.join(', ')}, got "${value}"`);
+    throw usageError(`--${name} must be one of ${choices.join(', ')}, got "${value}"`);
   }
   const args = unmarked(parsed.positionals) as readonly string[];
   const [min, max] = command.args;
-  if (args.length < min) throw refuse('something is missing');
-  if (args.length > max) throw refuse(`cannot tell what ${args[max]} means here`);
+  if (args.length < min) throw refuse('an argument is missing');
+  if (args.length > max) throw refuse(`unexpected argument ${args[max]}`);
   for (const [name, option] of Object.entries(options)) {
     if (option.value === 'DIR' || option.value === 'FILE') checkPaths(`--${name}`, [values[name]].flat(), option);
   }

@@ -232,7 +232,7 @@ describe('one keyspace', () => {
     await backUp();
     expect(await restoreFrom()).toContain('default is restored');
     spy.mockRejectedValueOnce(new Error('lost'));
-    await expect(restoreFrom()).rejects.toThrow('keyspace default may be restored or not: lost');
+    await expect(restoreFrom()).rejects.toThrow('keyspace default may or may not have been restored: lost');
     expect(await restoreFrom()).toContain('default is restored');
     expect(await names()).toEqual(['default']);
   });

@@ -36,7 +36,7 @@ function bodyOf(change: Change, typed: string): object {
   if (change !== 'bounds') return { paused: change === 'pause' };
   const [min = 0, max = 0] = (/^(\d+)\.\.(\d+)$/.exec(typed) ?? []).slice(1).map(Number);
   if (min >= 1 && min <= max && max <= maxNodes) return { bounds: { min, max } };
-  const form = `the fewest and the most nodes, from 1 to ${maxNodes}, such as 6..12`;
+  const form = `the minimum and maximum number of nodes, from 1 to ${maxNodes}, such as 6..12`;
   throw usageError(`the bounds must be ${form}, got ${JSON.stringify(typed)}`);
 }
 

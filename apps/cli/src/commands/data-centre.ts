@@ -27,7 +27,7 @@ export async function run({ options, args: [name = '', ...nodes], kv }: Invocati
   const { rename: from, ca } = options;
   if (['', '.', '..'].includes(name)) throw usageError(`a data centre cannot have the name "${name}"`);
   if (from !== undefined && nodes.length > 0)
-    throw usageError('--rename renames all nodes of a data centre: name no node');
+    throw usageError('--rename renames all nodes of a data centre: leave out the names of nodes');
   const endpoint = findEndpoint(ca);
   const { address, status } = await findNode(endpoint, kv);
   const path = `/v1/cluster/data-centres/${encodeURIComponent(name)}?timeout=30s`;

@@ -21,7 +21,7 @@ interface Options {
 
 export async function run({ options, args, kv, usage }: Invocation<Options>): Promise<Report> {
   if ((args.length === 0) === (options.topology === undefined)) {
-    throw usageError(`name the servers, or the topology of a cluster that there is: write ${usage}`);
+    throw usageError(`name the servers, or the topology of an existing cluster: write ${usage}`);
   }
   const perMachine = readWholeNumber('per-machine', options['per-machine'] ?? '1', 1, maxPerMachine);
   if (perMachine > 1 && args.length === 0)

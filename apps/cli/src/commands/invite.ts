@@ -33,14 +33,14 @@ export async function run({ options, args: [arg], kv, usage }: Invocation<Option
   const { ca, new: isNew, move, replace, 'per-machine': typedCount, witness, yes } = options;
   if (witness !== undefined && (arg ?? move ?? replace ?? typedCount) !== undefined) {
     throw usageError(
-      `write ${kv} invite --witness HOST@DATA-CENTRE/RACK alone; a witness that is moved or replaced stays one`,
+      `write ${kv} invite --witness HOST@DATA-CENTRE/RACK alone; a witness that is moved or replaced stays a witness`,
     );
   }
   if (move !== undefined && (arg === undefined || isNew || replace !== undefined)) {
     throw usageError(`write ${kv} invite --move NODE HOST`);
   }
   const asked = witness ?? move ?? replace ?? arg;
-  if (asked === undefined) throw usageError(`something is missing: write ${usage}`);
+  if (asked === undefined) throw usageError(`an argument is missing: write ${usage}`);
   const adds = isNew && replace === undefined;
   if (typedCount !== undefined && (move ?? replace) !== undefined) {
     throw usageError('a server that is moved or replaced keeps its number of nodes: leave out --per-machine');
@@ -68,7 +68,7 @@ export async function run({ options, args: [arg], kv, usage }: Invocation<Option
     invited.push(await inviteNew(folder, layOutNewcomer(arg, folder.members, asked), asked));
   } else {
     const hint =
-      replace === undefined ? '--new before it if it is a new server' : 'the host of the new server after it';
+      replace === undefined ? '--new before the host of a new server' : 'the host of the new server after the name';
     const members = membersNamed(folder, asked, move === undefined ? `, or write ${hint}` : '');
     const to = move === undefined && replace === undefined ? undefined : arg;
     if (members.length > 1 && to !== undefined && readServer(to).hasPort) {

@@ -25,12 +25,14 @@ export async function run({ options, args, kv }: Invocation<Options>): Promise<R
   const report = (message: string): Report => ({ text: message, json: { message, ...fields } });
   if (isRenewed && (await isTaken(listen))) {
     return report(
-      `${invitation.node} has a new certificate, and uses it within ten seconds if it is what runs at ${listen}`,
+      `${invitation.node} has a new certificate, and uses it within ten seconds if that node is the process at ${listen}`,
     );
   }
   const notes = [`${invitation.node} is set up in ${path}`];
   if (isIP(host) !== 0 && hostOf(listen) !== host) {
-    notes.push(`this machine has no address ${host}: it is forwarded here, or this is another server's command`);
+    notes.push(
+      `this machine has no address ${host}: either that address is forwarded to this machine, or this is another server's command`,
+    );
   }
   if (options['only-write']) return report([...notes, `start it with: ${start}`].join('\n'));
   // The node's log goes to standard output.

@@ -9,6 +9,6 @@ export function run(invocation: Invocation<MoveOptions>): Promise<Report> {
     // The check of room needs the next ring, which takes seconds if the weights are very uneven.
     query: { timeout: '1m' },
     refused: `${name} cannot leave`,
-    begun: `${name} gives its data to the others, and then it stops`,
+    begun: `${name} gives its data to the other nodes, and then stops`,
   });
 }

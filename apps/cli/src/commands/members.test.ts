@@ -182,7 +182,7 @@ describe('kv leave, kv remove and kv recover', () => {
     expect(dry.asked.filter((each) => each.startsWith('POST'))).toEqual([`${path}false&dry=true`]);
     expect(dry.printed.split('\n').slice(0, 4)).toEqual([
       'these nodes will be removed, and can never return: node-4',
-      expect.stringContaining('they have most voters'),
+      expect.stringContaining('these nodes include a majority of the voters'),
       'keyspace there will lose all its keys, and will have the replicas berlin=2 instead of paris=3, and the read level all',
       'writes may be lost',
     ]);
@@ -222,7 +222,7 @@ describe('kv leave, kv remove and kv recover', () => {
   it('ask a node, and say what happens', async () => {
     const { asked, printed } = await type('leave', ['node-4'], { status: 202 });
     expect(asked.at(-1)).toBe('DELETE http://127.0.0.1:7800/v1/cluster/members/node-4?timeout=1m');
-    expect(printed).toContain('npx --no-install kv plan --wait shows how far it is');
+    expect(printed).toContain('npx --no-install kv plan --wait shows the progress');
   });
 
   it('say why the member cannot leave', async () => {
@@ -236,7 +236,11 @@ describe('kv split', () => {
   const problem = (code: string, status = 409): Answer => ({ status, body: { code, detail: 'why' } });
 
   it.each([
-    [problem('RANGES_MOVING'), 'RANGES_MOVING', 'do not split: why. npx --no-install kv plan --wait waits for that'],
+    [
+      problem('RANGES_MOVING'),
+      'RANGES_MOVING',
+      'do not split: why. npx --no-install kv plan --wait waits until the move has ended',
+    ],
     [problem('MEMBERS_TOO_OLD'), 'MEMBERS_TOO_OLD', 'do not split: why'],
     [problem('CHANGE_UNKNOWN', 504), 'CHANGE_UNKNOWN', 'repeat the split with npx --no-install kv split --to 512'],
     [undefined, 'UNREACHABLE', 'repeat the split with npx --no-install kv split --to 512'],

@@ -10,7 +10,7 @@ export async function run({ options, args, kv }: Invocation<{ readonly ca?: stri
   const endpoint = narrowedTo(findEndpoint(options.ca), args);
   const { address } = await findNode(endpoint, kv);
   const { status, body } = await requestText(address, { method: 'GET', path: '/metrics', ...authOf(endpoint) });
-  if (status !== 200) throw new CommandError(`${address} answers ${status}`);
+  if (status !== 200) throw new CommandError(`${address} answered with HTTP status ${status}`);
   const samples = [...body.matchAll(/^([^#\n].*) (\S+)$/gm)].map(
     ([, series = '', value]) => [series, Number(value)] as const,
   );

@@ -104,7 +104,7 @@ it('the steps of kv status mend a server with two replicas under load, and kv in
   const { code, out } = await kv('status --check');
   expect(code).toBe(0);
   expect(out).toContain('if a server fails, requests that need a majority of all replicas may fail');
-  const [, mend = '', again = ''] = /To mend that under load: (.*)\. Then, .*: kv (.*)/.exec(out) ?? [];
+  const [, mend = '', again = ''] = /To fix that without downtime: (.*)\. Then, .*: kv (.*)/.exec(out) ?? [];
   expect((await kv(again.replace(/2$/, '3'))).err).toContain('first follow the steps that kv status prints');
   await follow(mend.split(' && '));
   await eventually(() => running.get('node-1')?.member.status().members.length === 3);

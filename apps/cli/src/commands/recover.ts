@@ -17,6 +17,6 @@ export async function run({ options, args: lost, kv }: Invocation<Options>): Pro
   const recovery = { lost, acceptDataLoss: options['accept-data-loss'] };
   await askToRecover(address, { ...recovery, warn: (warning) => warn(printable(warning)) }, credentials);
   if (credentials !== undefined) warnOfValidCertificate('each lost node', kv);
-  const message = `the cluster goes on without ${lost.join(', ')}: ${kv} plan --wait shows how far it is`;
+  const message = `the cluster goes on without ${lost.join(', ')}: ${kv} plan --wait shows the progress`;
   return { text: message, json: { message, ...recovery } };
 }

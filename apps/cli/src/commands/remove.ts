@@ -27,7 +27,7 @@ export function run(invocation: Invocation<Options>): Promise<Report> {
     suffix: '/remove',
     removes: true,
     refused: `${name} cannot be removed`,
-    begun: `the others restore the replicas that ${name} had`,
+    begun: `the other nodes restore the replicas that ${name} had`,
   });
 }
 
@@ -58,7 +58,7 @@ function describeChanges(centre: string, { nodes, isRecovery, keyspaces }: Centr
   if (nodes.length + keyspaces.length === 0)
     return [`no node and no keyspace is in ${centre}: nothing is left to change`];
   const recovery =
-    'they have most voters: if they are only cut off, they go on as a second cluster, so they must stay off';
+    'these nodes include a majority of the voters: if they are only cut off, they go on as a second cluster, so they must stay off';
   return [
     ...(nodes.length > 0 ? [`these nodes will be removed, and can never return: ${nodes.join(', ')}`] : []),
     ...(isRecovery ? [recovery] : []),

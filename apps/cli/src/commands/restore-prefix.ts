@@ -75,7 +75,7 @@ export async function runForPrefix({ from, at, prefix: typed }: Request, options
     for (const doubt of doubts) warn(doubt);
     await checkDestination(client, live, keyspace);
     if (replaces && !isDry)
-      await confirm(`this gives the values of ${describeChoice(backup)}, to the ${subject}`, options.yes);
+      await confirm(`this writes the values of ${describeChoice(backup)}, to the ${subject}`, options.yes);
     const plan = { endpoint, backup, keys, keyspace, prefix: Buffer.from(prefix), to, acceptsLoss, isDry, ignoresRoom };
     const result = await untilStopped((stopped) =>
       withProgress((show) => restorePrefix(target, { ...plan, stopped, show })),
@@ -93,7 +93,7 @@ export async function runForPrefix({ from, at, prefix: typed }: Request, options
     };
     const done = [...damages, `${subject}: ${describeCounts(counts, options)}`, ...describeIncomplete(result, options)];
     if (error !== undefined)
-      throw failureAfter(explained(error), [...done, 'it is safe to run it again'].join('\n'), json);
+      throw failureAfter(explained(error), [...done, 'it is safe to run the restore again'].join('\n'), json);
     if (incomplete.length === 0 && Object.values(counts).every((count) => count === 0)) {
       const remedy = /[*?]/.test(typed) ? `a prefix has no wildcards; ${chooseEarlier}` : chooseEarlier;
       const problem = `${describeChoice(backup)}, has no ${subject}: ${remedy}`;

@@ -27,12 +27,14 @@ const forgottenAfterMs = 24 * 60 * 60 * 1000;
 export async function run({ options, usage }: Invocation<Options>): Promise<Report> {
   const { as, 'dry-run': isDry, 'ignore-room': ignoresRoom, 'accept-data-loss': acceptsLoss } = options;
   if (as !== undefined) checkNewName(as, options.keyspace);
-  if (!options.from) throw usageError(`say where the backup is: write ${usage}`);
+  if (!options.from) throw usageError(`--from must name the location of the backup: write ${usage}`);
   const at = options.at === undefined ? undefined : readTime('at', options.at);
   if (options.prefix !== undefined) return runForPrefix({ from: options.from, at, prefix: options.prefix }, options);
   // An unset variable can make `--prefix` vanish, and the whole keyspace would be replaced.
   if (options.replace || options.encoding !== undefined)
-    throw usageError(`--${options.replace ? 'replace' : 'encoding'} must have a --prefix: add one, or leave it out`);
+    throw usageError(
+      `--${options.replace ? 'replace' : 'encoding'} must have a --prefix: add --prefix, or leave the option out`,
+    );
   const endpoint = findEndpoint(options.ca);
   const target = await openTarget(options.from, options);
   try {
@@ -104,7 +106,9 @@ function describeUnfinished({ source, savedAt }: SavedState): string {
 function checkNewName(name: string, keyspaces: readonly string[]): void {
   if (keyspaces.length !== 1) throw usageError('--as renames one keyspace: name it with --keyspace');
   if (keyspaceNameForm.test(name) && !isRestoring({ name })) return;
-  throw usageError(`--as takes up to 64 lowercase letters, digits, dots, - and _, got ${JSON.stringify(name)}`);
+  throw usageError(
+    `--as must be a keyspace name of up to 64 lowercase letters, digits, dots, - and _, other than restoring.*, got ${JSON.stringify(name)}`,
+  );
 }
 
 /**
@@ -145,7 +149,7 @@ function checkRoom(present: readonly string[], restored: readonly string[]): voi
   if (excess <= 0) return;
   const others = present.filter((name) => !restored.includes(name));
   throw new CommandError(
-    `a cluster has at most ${maxKeyspaces} keyspaces: first drop ${excess} of ${others.join(', ')}`,
+    `a cluster can have at most ${maxKeyspaces} keyspaces: first drop ${excess} of ${others.join(', ')}`,
     'TOO_MANY_KEYSPACES',
   );
 }

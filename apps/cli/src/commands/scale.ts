@@ -35,7 +35,8 @@ export async function run({ options, args, usage }: Invocation<Options>): Promis
     const provider = new PodProvider(sets, report, { timeoutMs: readTimeout(options) });
     return untilStopped((stopped) => follow(provider, ca, kubernetesPollMs, stopped));
   }
-  if (args.length > 0 || !start || !stop) throw usageError(`say how servers start and stop: write ${usage}`);
+  if (args.length > 0 || !start || !stop)
+    throw usageError(`--start and --stop must name the commands that start and stop a server: write ${usage}`);
   const timeoutMs = readTimeout(options);
   const folder = ClusterFolder.open(ca ?? defaultFolder);
   folder.checkSigner();

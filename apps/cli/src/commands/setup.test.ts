@@ -155,7 +155,7 @@ describe('kv init', () => {
     [['--nodes', '3'], "Unknown option '--nodes': write kv init"],
     [['--also-named', '--topology'], '--also-named needs a value: write kv init'],
     [['fd00::7'], 'an IPv6 address in brackets, got "fd00::7"'],
-    [['10.0.0.1:0'], 'a server is written'],
+    [['10.0.0.1:0'], 'a server must be written'],
     [['a', 'a'], 'two nodes with the address: a:7400'],
     [['--topology', '/nowhere.json'], 'cannot read the topology file /nowhere.json'],
   ])('%j says what to write', async (args, message) => {
@@ -267,7 +267,7 @@ describe('kv join', () => {
     expect(linesIn(await kv('invite', 'node-1', '--ca', out()))).toHaveLength(1);
     const printed = await kv('join', out('kv-cluster/node-1.invitation'), '--data', data);
     running.close();
-    expect(printed).toContain(`uses it within ten seconds if it is what runs at ${address}`);
+    expect(printed).toContain(`uses it within ten seconds if that node is the process at ${address}`);
     expect(readFileSync(join(data, 'security/certificate.pem'), 'utf8')).not.toBe(before);
     expect(readFileSync(join(data, 'node.yaml'), 'utf8')).toBe('changed');
     await expect(kv('join', other, '--data', data)).rejects.toThrow(
@@ -327,7 +327,7 @@ it('an invitation is read as it was written, broken into lines too', () => {
   const line = writeInvitation(invitation);
   expect(readInvitation(`${line.slice(0, 80)}\r\n  ${line.slice(80)}\n`)).toEqual(invitation);
   expect(() => readInvitation(line.slice(0, -1))).toThrow('a part of the invitation is missing');
-  expect(() => readInvitation('kv_token')).toThrow('this is no invitation: invitations begin with kvi1.');
+  expect(() => readInvitation('kv_token')).toThrow('this is not an invitation: invitations begin with kvi1.');
 });
 
 describe('kv invite --new', () => {
@@ -438,7 +438,7 @@ it('several servers can share an invitation: each joins under its own name, and 
   const hosts = ['kv-3.kv.svc', 'kv-3.other.svc', 'a.kv-3.kv.svc'];
   expect(hosts.map((host) => isOfMember(certificate, member, `${host}:7400`))).toEqual([true, false, false]);
   expect(await kv('certificate', 'shop', '--ca', out())).toContain('KV_URL=kvs://kv-0.kv.svc:7400,kv-1.kv.svc:7400 ');
-  await expect(kv('init', '*.kv.svc', '--out', out('more'))).rejects.toThrow('needs the name of each server');
+  await expect(kv('init', '*.kv.svc', '--out', out('more'))).rejects.toThrow('must have its own host name');
 });
 
 describe('kv certificate', () => {
@@ -454,16 +454,18 @@ describe('kv certificate', () => {
 
   it.each(['ca', 'CA', '../ca', ''])('refuses the name %j', async (name) => {
     await kv('init', '10.0.0.1', '--out', out());
-    await expect(kv('certificate', name, '--ca', out())).rejects.toThrow("a client's name has");
+    await expect(kv('certificate', name, '--ca', out())).rejects.toThrow("a client's name must have");
   });
 });
 
 it('invite names the members, and the folder that is missing', async () => {
   await kv('init', '10.0.0.1', '10.0.0.2', '--out', out());
   await expect(kv('invite', 'x', '--ca', out())).rejects.toThrow('choose one of node-1, node-2');
-  await expect(kv('invite', '--replace', 'x', '--ca', out())).rejects.toThrow('the host of the new server after it');
-  await expect(kv('invite', 'node-1', 'x', '--ca', out())).rejects.toThrow('cannot tell what x means here');
-  await expect(kv('invite', '--new', '--ca', out())).rejects.toThrow('something is missing: write kv invite NODE');
+  await expect(kv('invite', '--replace', 'x', '--ca', out())).rejects.toThrow(
+    'the host of the new server after the name',
+  );
+  await expect(kv('invite', 'node-1', 'x', '--ca', out())).rejects.toThrow('unexpected argument x');
+  await expect(kv('invite', '--new', '--ca', out())).rejects.toThrow('an argument is missing: write kv invite NODE');
   await expect(kv('invite', 'x', '--ca', out('none'))).rejects.toThrow(
     'name the directory that kv init wrote with --ca',
   );

@@ -42,7 +42,7 @@ function describe(from: number, to: number, isDry: boolean): string {
 function explain({ message, code }: CommandError, kv: string, to: number, isDry: boolean): CommandError {
   const refused = 'the partitions do not split';
   if (code === 'RANGES_MOVING')
-    return new CommandError(`${refused}: ${message}. ${kv} plan --wait waits for that`, code);
+    return new CommandError(`${refused}: ${message}. ${kv} plan --wait waits until the move has ended`, code);
   if (isDry || (code !== 'CHANGE_UNKNOWN' && code !== 'UNREACHABLE'))
     return new CommandError(`${refused}: ${message}`, code);
   // Without the number, a second try could double once more.

@@ -41,17 +41,17 @@ function readNumber(name: keyof typeof clusterLimits | 'redis', text: string): n
 function readOrigins(text: string): string {
   const isOrigin = (each: string): boolean => each === '*' || (URL.canParse(each) && new URL(each).origin === each);
   if (text.split(',').every((each) => isOrigin(each.trim()))) return text;
-  throw usageError(`--cors needs origins such as http://localhost:5173, without a path, got "${text}"`);
+  throw usageError(`--cors must be origins such as http://localhost:5173, without a path, got "${text}"`);
 }
 
 function readHealAfter(text: string): string {
   if (readDuration('heal-after', text) >= 10_000) return text;
-  throw usageError(`--heal-after needs a time of at least 10s, such as 30m, got "${text}"`);
+  throw usageError(`--heal-after must be a time of at least 10s, such as 30m, got "${text}"`);
 }
 
 function readBounds(text: string): Bounds {
   const { from: min, to: max } = clusterLimits.nodes;
   const [, from = NaN, to = NaN] = /^(\d+)\.\.(\d+)$/.exec(text)?.map(Number) ?? [];
   if (from >= min && to >= from && to <= max) return { from, to };
-  throw usageError(`--autoscale needs two numbers of nodes from ${min} to ${max}, such as 3..6, got "${text}"`);
+  throw usageError(`--autoscale must be two numbers of nodes from ${min} to ${max}, such as 3..6, got "${text}"`);
 }

@@ -6,7 +6,7 @@ import { usageError } from '../terminal/command-error.ts';
 export async function run(invocation: Invocation<MoveOptions>): Promise<Report> {
   const [name, weight = ''] = invocation.args;
   if (!/^\d*\.?\d+$/.test(weight) || Number(weight) < 0.01 || Number(weight) > 1000) {
-    throw usageError(`a weight is a number from 0.01 to 1000, got "${weight}"`);
+    throw usageError(`the weight must be a number from 0.01 to 1000, got "${weight}"`);
   }
   return changeMember(invocation, {
     method: 'PATCH',

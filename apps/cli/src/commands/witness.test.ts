@@ -39,7 +39,7 @@ it.each([
 
 it.each([
   ['b1@berlin/a --witness w', 'a witness needs a data centre of its own'],
-  ['b1@berlin/a --witness w@berlin/b', 'w is no witness while b1 stores data in berlin'],
+  ['b1@berlin/a --witness w@berlin/b', 'w is not a witness while b1 stores data in berlin'],
   ['b1 b2 --witness w@rome/a', 'write b1:7400@DATA-CENTRE/RACK'],
   ['--witness w@rome/a', 'name the servers'],
   ['--topology file --witness w@rome/a', 'leave out --topology'],
@@ -61,8 +61,8 @@ it('an invited witness joins with its weight, and its replacement takes the weig
 
 it.each([
   ['--witness x', 1, 'a witness needs a data centre of its own'],
-  ['--witness x@rome/a --replace b1', 1, 'a witness that is moved or replaced stays one'],
-  ['--witness x@paris/c', 0, 'x is no witness while p1 stores data in paris'],
+  ['--witness x@rome/a --replace b1', 1, 'a witness that is moved or replaced stays a witness'],
+  ['--witness x@paris/c', 0, 'x is not a witness while p1 stores data in paris'],
 ])('kv invite %s says what is wrong', async (args, code, message) => {
   expect(await invite(args)).toMatchObject({ code, err: expect.stringContaining(message) as string });
 });

@@ -30,7 +30,7 @@ export function contentTypeOf(bytes: Uint8Array, named: string | undefined): str
   }
   if (named === 'bytes') return shortTypes.bytes;
   if (named !== 'json' && named !== 'text') {
-    throw new CommandError(`--type takes json, text, bytes or a type such as image/png, got ${named}`, 'USAGE');
+    throw new CommandError(`--type must be json, text, bytes or a type such as image/png, got ${named}`, 'USAGE');
   }
   if (text !== undefined && (named === 'text' || isJson(text.replace(/^\uFEFF/, '')))) return shortTypes[named];
   throw new CommandError(`the value is not ${named === 'json' ? 'JSON' : 'text'} in UTF-8`, 'INVALID_VALUE');
@@ -52,7 +52,7 @@ export function showInOneLine(bytes: Uint8Array, contentType: string): string {
 }
 
 function dump(bytes: Uint8Array, contentType: string): string {
-  const lines = [`${bytes.length} bytes of ${printable(contentType)}; a pipe or a file gets them exactly`];
+  const lines = [`${bytes.length} bytes of ${printable(contentType)}; redirect the output to get the exact bytes`];
   for (let at = 0; at < Math.min(bytes.length, maxDumpBytes); at += 16) {
     const row = Buffer.from(bytes.subarray(at, at + 16));
     const hex = row.toString('hex').replace(/../g, '$& ').padEnd(48);

@@ -125,7 +125,7 @@ export class PodWatch {
   #explain({ pod, status }: SeenPod): string {
     if (status === 'missing') return `Kubernetes has not created it; see kubectl describe statefulset/${this.#set}`;
     if (typeof status === 'string') return `see kubectl describe pod/${this.#set}-${pod}`;
-    return status.state === 'running' ? `it runs; see kubectl logs ${this.#set}-${pod}` : status.description;
+    return status.state === 'running' ? `the pod is running; see kubectl logs ${this.#set}-${pod}` : status.description;
   }
 
   #reportOnce(pod: number, reason: string, message: string): void {

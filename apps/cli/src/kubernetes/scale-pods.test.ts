@@ -179,10 +179,10 @@ describe('the pods of a cluster', () => {
     );
     expect(done).toEqual(['5 pods', 'kv-4?automatic=true leaves', '4 pods', 'data-kv-4 is removed', '5 pods']);
     expect(said).toEqual([
-      'kv is to have 5 pods: the test wants it',
+      'kv is scaled to 5 pods: the test wants it',
       'kv-4 gives its data to the others, and then leaves: the test wants it',
-      'kv is to have 4 pods: no node is in the others',
-      'kv is to have 5 pods: the test wants it',
+      'kv is scaled to 4 pods: the other pods hold no node of the cluster',
+      'kv is scaled to 5 pods: the test wants it',
     ]);
   });
 
@@ -234,7 +234,7 @@ describe('the pods of a cluster', () => {
   it('start without the right to see volumes', async () => {
     [volumes, wanted] = ['forbidden', 4];
     expect(await follow(nothing)).toEqual([
-      'kv is to have 4 pods: the test wants it',
+      'kv is scaled to 4 pods: the test wants it',
       'Kubernetes refuses: no volumes',
     ]);
   });
@@ -243,7 +243,7 @@ describe('the pods of a cluster', () => {
     [pods, wanted] = ['forbidden', 4];
     expect(await follow(nothing)).toEqual([
       'scaling goes on, but cannot say why a pod does not start: Kubernetes refuses: no pods',
-      'kv is to have 4 pods: the test wants it',
+      'kv is scaled to 4 pods: the test wants it',
     ]);
   });
 
@@ -263,14 +263,16 @@ describe('the pods of a cluster', () => {
 
   it.each([{ cutOffForMs: 5000 }, { ready: false }])('do not follow a node with %o', async (fields) => {
     [status, replicas] = [fields, 4];
-    expect(await follow(nothing, nothing)).toEqual([expect.stringContaining('no node can say what the cluster wants')]);
+    expect(await follow(nothing, nothing)).toEqual([
+      expect.stringContaining("no node can report the autoscaler's decision"),
+    ]);
     expect(done).toEqual([]);
   });
 
   it('start again, with their volumes, if somebody has ended them', async () => {
     members.add(3);
     wanted = 4;
-    expect(await follow(nothing)).toEqual(['kv is to have 4 pods: a node has none']);
+    expect(await follow(nothing)).toEqual(['kv is scaled to 4 pods: a node of the cluster has no pod']);
     expect(done).toEqual(['4 pods']);
   });
 
@@ -278,7 +280,7 @@ describe('the pods of a cluster', () => {
     wanted = 4;
     refusal = 'kv-autoscaler may not';
     const said = await follow(nothing, () => (refusal = undefined));
-    expect(said).toEqual(['Kubernetes refuses: kv-autoscaler may not', 'kv is to have 4 pods: the test wants it']);
+    expect(said).toEqual(['Kubernetes refuses: kv-autoscaler may not', 'kv is scaled to 4 pods: the test wants it']);
     await new Promise((resolve) => servers[0]?.close(resolve));
     await expect(set.readScale()).rejects.toThrow('Kubernetes does not answer at 127.0.0.1:');
   });

@@ -134,7 +134,9 @@ export class PodProvider implements Provider {
       }
     }
     await api.setReplicas(replicas, scale);
-    this.#say(`${api.name} is to have ${replicas} pods: ${own.has(replicas - 1) ? 'a node has none' : reasonOf(size)}`);
+    this.#say(
+      `${api.name} is scaled to ${replicas} pods: ${own.has(replicas - 1) ? 'a node of the cluster has no pod' : reasonOf(size)}`,
+    );
   }
 
   async #end({ api, watch, scale, stuck = [] }: FoundPods, replicas: number): Promise<void> {
@@ -147,7 +149,7 @@ export class PodProvider implements Provider {
     const names = failed.map((pod) => `${api.name}-${pod}`).join(', ');
     const why =
       failed.length > 0 ? `${names} did not join and ${failed.length > 1 ? 'are' : 'is'} withdrawn` : undefined;
-    this.#say(`${api.name} is to have ${replicas} pods: ${why ?? 'no node is in the others'}`);
+    this.#say(`${api.name} is scaled to ${replicas} pods: ${why ?? 'the other pods hold no node of the cluster'}`);
   }
 }
 

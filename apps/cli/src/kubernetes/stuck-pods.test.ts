@@ -114,7 +114,7 @@ describe('a new pod that does not join', () => {
     expect(world.said.slice(1, 4)).toEqual([
       'kv-3 does not start: Unschedulable: Insufficient cpu',
       'kv-3 has not joined after 5m: Unschedulable: Insufficient cpu',
-      'kv is to have 3 pods: kv-3 did not join and is withdrawn',
+      'kv is scaled to 3 pods: kv-3 did not join and is withdrawn',
     ]);
   });
 

@@ -107,7 +107,7 @@ export async function followCluster(
 }
 
 export function reasonOf({ scaling }: ClusterSize): string {
-  return scaling.decision?.because ?? 'the cluster wants it';
+  return scaling.decision?.because ?? 'the autoscaler decided so';
 }
 
 /** Returns the removed nodes whose disks may have the only copy of acknowledged writes, and must not be destroyed. */
@@ -154,5 +154,5 @@ async function readSize(
       failures.push(code === 'UNREACHABLE' ? message : `${address} says: ${message}`);
     }
   }
-  throw new CommandError(`no node can say what the cluster wants: ${failures.join('; ')}`, 'UNREACHABLE');
+  throw new CommandError(`no node can report the autoscaler's decision: ${failures.join('; ')}`, 'UNREACHABLE');
 }

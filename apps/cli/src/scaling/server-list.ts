@@ -50,7 +50,7 @@ export class ServerList implements AsyncDisposable {
       return new ServerList(path, () => lock.release());
     } catch (cause) {
       await lock.release();
-      const remedy = 'mend it, or delete it and stop its servers yourself';
+      const remedy = 'repair the file, or delete it and stop its servers yourself';
       throw new CommandError(`${path} cannot be read as a list of servers: ${remedy}`, 'NO_CLUSTER_FOLDER', { cause });
     }
   }

@@ -5,7 +5,9 @@ import { ca, choice, flag, list, text, yes } from '../command-line/options.ts';
 const target = (help: string) => ({ ...text('DIR', `${help}: a directory, or s3://BUCKET/FOLDER`), urls: /:/ });
 const from = target('where the backups are');
 const aws = {
-  'aws-credentials': flag('for S3: let the AWS client find and renew credentials, as of a profile or a role'),
+  'aws-credentials': flag(
+    'for S3: let the AWS client find and renew credentials, such as those of a profile or a role',
+  ),
   'virtual-hosted': flag('for S3: put the bucket into the host name of AWS_ENDPOINT_URL, and not into the path'),
 };
 const keyFile = { 'key-file': text('FILE', 'the private key of an encrypted backup') };
@@ -23,11 +25,13 @@ export const backups: Section = {
         name: text('NAME', 'the name of the backup (default: the time)'),
         'data-centre': text('NAME', 'back up this data centre; the exit code is 1 if the backup lacks a keyspace'),
         keep: text('NUMBER', 'remove older backups, and keep this many; with --follow, this many days'),
-        follow: flag('also copy what is written from then on, until you stop it'),
+        follow: flag('also copy all later writes, until you stop the command'),
         'skip-verified': text('DURATION', 'skip the files that were verified within this time, such as 7d'),
         rate: text('MIB', 'read at most this many MiB a second on each node, for copying and verifying together'),
         'encrypt-to': list('KEY', 'encrypt the backup for this public key; see kv backup key'),
-        'allow-unencrypted': flag('make a plain backup, although all others of this cluster there are encrypted'),
+        'allow-unencrypted': flag(
+          'make an unencrypted backup, although the other backups of this cluster there are encrypted',
+        ),
         ...aws,
         verify: flag('make no backup, but do what kv backup verify does'),
         ca,
@@ -83,18 +87,18 @@ export const backups: Section = {
       options: {
         from,
         name: text('NAME', 'the backup to restore (default: the newest)'),
-        at: text('TIME', 'restore what there was at this time, with its zone; needs kv backup --follow'),
+        at: text('TIME', 'restore the data as of this time, given with its zone; needs kv backup --follow'),
         keyspace: {
           ...list('NAME', 'restore only this keyspace, and replace its values, but keep its settings'),
           short: 'k',
         },
         as: text('NAME', 'with one --keyspace: restore it under this name, beside the present one'),
-        prefix: text('PREFIX', 'with one --keyspace: restore only the absent keys that begin with this'),
+        prefix: text('PREFIX', 'with one --keyspace: restore only the absent keys that have this prefix'),
         replace: flag('with --prefix: also restore the keys that have another value now; it deletes no key'),
         encoding: choice(['base64url'], 'the prefix is in this encoding, so it can be any bytes'),
         'dry-run': flag('read the backup and say what it would restore, but change nothing'),
         'ignore-room': flag('write even if a node seems to lack disk space, and do not pause for it'),
-        'accept-data-loss': flag('restore all else if some values are corrupted or cannot be written'),
+        'accept-data-loss': flag('restore everything else if some values are corrupted or cannot be written'),
         ...keyFile,
         ...aws,
         yes: { ...yes, help: 'do not ask before values are replaced, or an old restore resumes' },

@@ -6,7 +6,7 @@ export const cluster: Section = {
   commands: [
     define({
       name: 'status',
-      summary: 'show the nodes, and what may still fail',
+      summary: 'show the nodes, and which failures the cluster can survive',
       forms: ['[HOST:PORT]'],
       options: {
         check: flag('end with exit code 1 if the cluster refuses reads or writes'),
@@ -46,12 +46,12 @@ export const cluster: Section = {
     }),
     define({
       name: 'ready',
-      summary: 'say whether one node serves, by the exit code',
+      summary: 'say whether one node is ready, by the exit code',
       forms: ['HOST[:PORT]'],
       options: {
-        'caught-up': flag('also require that it has the writes that it missed, so that the next node may stop'),
-        healthy: flag('also require that it reaches enough nodes, has disk space and has no corrupted data'),
-        keyspace: { ...text('NAME', 'like --healthy, but it must serve most keys of this keyspace'), short: 'k' },
+        'caught-up': flag('also require that the node has the writes that it missed, so that the next node may stop'),
+        healthy: flag('also require that the node reaches enough nodes, has disk space and has no corrupted data'),
+        keyspace: { ...text('NAME', 'like --healthy, but the node must serve most keys of this keyspace'), short: 'k' },
         wait: text('DURATION', 'keep asking for up to this time, such as 5m'),
         ca,
       },
@@ -77,12 +77,12 @@ export const cluster: Section = {
       forms: [''],
       options: { ca },
       args: [0, 0],
-      examples: [['--json', 'give a script the number: it is in the field wanted']],
+      examples: [['--json', 'print JSON, with the number in the field "wanted"']],
       load: () => import('../commands/autoscaler.ts'),
     }),
     define({
       name: 'autoscaler bounds',
-      summary: 'set the fewest and the most nodes of a running cluster',
+      summary: 'set the minimum and maximum number of nodes',
       about: ['The bounds override the option --autoscale of all nodes, also after restarts.'],
       forms: ['FROM..TO'],
       options: { ca },
@@ -101,7 +101,7 @@ export const cluster: Section = {
     }),
     define({
       name: 'autoscaler forget',
-      summary: 'forget the floor that earlier peaks have set',
+      summary: 'forget the minimum size that earlier peaks have set',
       forms: [''],
       options: { ca },
       args: [0, 0],

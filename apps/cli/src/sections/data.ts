@@ -17,7 +17,7 @@ const range = {
 };
 const receipt = flag('also show what each node answered, on standard error');
 const ifMatch = text('VERSION', 'in a strong keyspace: only if the key has this version, which kv get --json shows');
-const context = text('CONTEXT', 'with siblings: replace only those that kv get --json showed with this context');
+const context = text('CONTEXT', 'with siblings: replace only the siblings that kv get --json showed with this context');
 const ttlOf = (what: string) =>
   text('TIME', `the time to live of ${what}, such as 90s, 30m or 7d; 0 is for ever (default: the keyspace's)`);
 
@@ -69,7 +69,7 @@ export const data: Section = {
         'if-match': ifMatch,
         'if-absent': flag('in a strong keyspace: only if the key has no value'),
         context,
-        replace: flag('with siblings: replace all that the key has now'),
+        replace: flag('with siblings: replace all current siblings of the key'),
         ...{ receipt, ...levels, encoding, ...cluster },
       },
       args: [1, 2],
@@ -91,7 +91,7 @@ export const data: Section = {
       forms: ['KEY', '--prefix PREFIX', '--all'],
       options: {
         keyspace,
-        prefix: text('PREFIX', 'delete all keys that begin with this; an empty prefix or bound is refused'),
+        prefix: text('PREFIX', 'delete all keys with this prefix; an empty prefix or bound is refused'),
         all: flag('delete all keys of the keyspace'),
         ...{ ...range, yes, 'if-match': ifMatch, context, receipt, ...levels, encoding, ...cluster },
       },
@@ -139,7 +139,7 @@ export const data: Section = {
       forms: ['[--keyspace NAME] [--prefix PREFIX]'],
       options: {
         keyspace,
-        prefix: text('PREFIX', 'count only the keys that begin with this'),
+        prefix: text('PREFIX', 'count only the keys with this prefix'),
         depth: textOr('1', 'NUMBER', 'how many separators a listed prefix has at most, after --prefix'),
         limit: textOr('1000', 'NUMBER', 'list this many prefixes, and add up the others'),
         ...{ level, encoding, ...cluster },
@@ -154,12 +154,12 @@ export const data: Section = {
       summary: 'print a key or a prefix, and then its changes',
       about: [
         'Each line has set or delete, the key and the value, separated by tabs. It runs until Ctrl-C, and waits while the cluster is unavailable.',
-        'A prefix needs a keyspace that keeps its changes. Its keys are listed first, and the line synced ends this listing. After the line reset, changes may be missing, and the keys are listed again. With --json, lines of the type cursor bring newer cursors while the prefix is quiet. They do not count for --limit.',
+        'A prefix needs a keyspace that keeps its changes. Its keys are listed first, and the line "synced" ends this listing. After the line "reset", changes may be missing, and the keys are listed again. With --json, lines of the type "cursor" bring newer cursors while the prefix is quiet. They do not count for --limit.',
       ],
       forms: ['KEY', '--prefix PREFIX'],
       options: {
         keyspace,
-        prefix: text('PREFIX', "watch all keys that begin with this; '' for all"),
+        prefix: text('PREFIX', "watch all keys with this prefix; '' for all"),
         cursor: text('CURSOR', 'continue after a line that --json has printed'),
         limit: text('NUMBER', 'stop after this many lines'),
         ...{ encoding, ...cluster },
@@ -197,7 +197,7 @@ export const data: Section = {
       name: 'atomic',
       summary: 'change or read several keys in one step',
       about: [
-        'It needs a strong keyspace. All checks hold and all writes are made, or nothing is changed. With get it prints the key, version and value of each key as of one moment.',
+        'It needs a strong keyspace. Either all checks pass and all writes are made, or nothing is changed. With get it prints the key, version and value of each key as of one moment.',
         `Operations, for up to 128 keys:
   check KEY VERSION|absent
   put KEY VALUE
@@ -240,7 +240,7 @@ export const data: Section = {
       args: [1, Number.POSITIVE_INFINITY],
       examples: [
         ['migration --keyspace locks -- ./migrate.sh', 'wait for the lock, and run the script'],
-        ['report --keyspace locks --wait 0 -- ./report.sh', 'run it unless it runs elsewhere'],
+        ['report --keyspace locks --wait 0 -- ./report.sh', 'run the script unless the lock is held'],
       ],
       synonyms: ['flock', 'mutex', 'elect'],
       load: () => import('../commands/keys/lock.ts'),
@@ -273,8 +273,8 @@ export const data: Section = {
   etcd        etcdctl get --prefix '' -w json
   consul      consul kv export
   workers-kv  the file of wrangler kv bulk put`,
-        'A record replaces what its key has, siblings too, so it is safe to run an import again. The import stops at the first bad line, names it, and says what it has written. It counts all lines that it skips.',
-        'With a URL it copies the strings and hashes of one database of a running Redis or Redis Cluster, with their expiry. It names every other key, goes on, and ends with 1. The password is in the URL or in REDISCLI_AUTH.',
+        'A record replaces the value of its key, and all siblings, so it is safe to run an import again. The import stops at the first bad line, names it, and says what it has written. It counts all lines that it skips.',
+        'With a URL it copies the strings and hashes of one database of a running Redis or Redis Cluster, with their expiry. It names every other key, goes on, and ends with exit code 1. The password is in the URL or in REDISCLI_AUTH.',
       ],
       forms: ['FILE…|- [--key FIELD]', 'redis://HOST[:PORT][/DATABASE]'],
       argPaths: { urls: /^rediss?:\/\//i },
@@ -298,7 +298,7 @@ export const data: Section = {
         'trust-quotes': flag('accept a quoted field whose lines look like whole rows'),
         'empty-values': flag('accept a dump of etcd in which no key has a value'),
         'dry-run': flag('only check the input, and name every bad line'),
-        'keep-going': flag('skip bad lines, name them, and end with 1'),
+        'keep-going': flag('skip bad lines, name them, and end with exit code 1'),
         format: {
           ...choice(
             ['csv', 'json', 'tsv', 'psql', 'cqlsh', 'dynamodb', 'etcd', 'consul', 'workers-kv'],
@@ -351,7 +351,9 @@ export const data: Section = {
       argPaths: {},
       options: { keyspace, json: flag('print errors as JSON too') },
       args: [1, 1],
-      examples: [['.data/store/removed-ID --keyspace users > users.jsonl', 'write those of a keyspace to a file']],
+      examples: [
+        ['.data/store/removed-ID --keyspace users > users.jsonl', 'write the values of one keyspace to a file'],
+      ],
       load: () => import('../commands/keys/export-unmerged.ts'),
     }),
   ],

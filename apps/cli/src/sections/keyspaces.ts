@@ -6,10 +6,13 @@ const level = (help: string) => ({ ...choice(levels, `${help}: ${levels.join(', 
 
 const settings = {
   replicas: text('NUMBER', 'the replication factor, 1 to 7; or for each data centre, such as berlin=3,paris=2'),
-  ttl: text('DURATION', 'when values expire that are written without a time to live, such as 30m, 7d or never'),
-  'changes-kept': text('DURATION', 'how long a watcher of a prefix may be away, such as 1d; 0 keeps no changes'),
+  ttl: text('DURATION', 'the default time to live of values, such as 30m, 7d or never'),
+  'changes-kept': text(
+    'DURATION',
+    'how long changes are kept for watchers of a prefix, such as 1d; 0 keeps no changes',
+  ),
   'read-level': level('how many replicas must answer a read that names no level'),
-  'write-level': level('how many replicas must store such a write'),
+  'write-level': level('how many replicas must store a write that names no level'),
   sloppy: choice(['true', 'false'], 'whether other nodes count while owners are down'),
   compressed: choice(['true', 'false'], 'whether the nodes compress values'),
 };
@@ -62,7 +65,7 @@ export const keyspaces: Section = {
     define({
       name: 'keyspace rename',
       summary: 'give a keyspace another name',
-      about: ['Clients and tokens name keyspaces, so they do not follow it.'],
+      about: ['Clients and tokens refer to keyspaces by name, so they do not follow a renamed keyspace.'],
       forms: ['NAME NEW-NAME'],
       options: { replace: flag('delete the keyspace that has the new name, in the same step'), yes, ca },
       args: [2, 2],
@@ -75,7 +78,7 @@ export const keyspaces: Section = {
       forms: ['NAME'],
       options: { yes, ca },
       args: [1, 1],
-      examples: [['sessions --yes', 'delete it without a question']],
+      examples: [['sessions --yes', 'delete the keyspace without asking']],
       synonyms: ['destroy'],
       load: () => import('../commands/keyspace/drop.ts'),
     }),

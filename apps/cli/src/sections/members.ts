@@ -27,7 +27,7 @@ export const members: Section = {
       name: 'remove',
       summary: 'remove a node or a data centre that is down for good',
       about: [
-        'The others make new replicas of its data, so there must be enough of them. The node can never return.',
+        'The other nodes make new replicas of its data, so enough nodes must remain. The node can never return.',
         'To put a new node in its place instead, use kv invite --replace, or in a cluster of kv start kv node --replace.',
         'A data centre is also taken out of all keyspaces. That needs no spare server, and no majority of the voters.',
       ],
@@ -86,7 +86,7 @@ export const members: Section = {
       summary: 'give running nodes a data centre, or rename one',
       about: [
         'Without nodes, all nodes that have no data centre get this one. Keyspaces and running clients follow a new name, and nodes keep it if they restart with their old options.',
-        'It is refused if replicas would move. But nodes that hold none yet can enter any data centre, and then get their share.',
+        'It is refused if replicas would move. But nodes that hold no replicas yet can enter any data centre, and then get their share.',
       ],
       forms: ['NAME [NODE…]', 'NAME --rename OLD'],
       options: { rename: text('OLD', 'rename this data centre'), ca },
@@ -113,7 +113,7 @@ export const members: Section = {
       },
       args: [0, 0],
       examples: [
-        ['', 'make two partitions of each'],
+        ['', 'split each partition in two'],
         ['--to 1024', 'split up to this number; a script can safely repeat it'],
       ],
       synonyms: ['partitions', 'reshard'],
@@ -129,7 +129,7 @@ export const members: Section = {
       options: {
         wait,
         add: text('HOST[:PORT]', 'show what would move if this server joined, and change nothing'),
-        replace: text('NAME', 'with --add: if it took the place of this node'),
+        replace: text('NAME', 'with --add: as if the new server replaced this node'),
         ca,
       },
       args: [0, 0],
@@ -193,13 +193,13 @@ export const members: Section = {
       name: 'erase',
       summary: 'erase deleted, replaced and expired values from the files of all nodes now',
       about: [
-        'The command covers everything that was deleted before it began, also dropped keyspaces. It ends with 0 only when all nodes are done. The nodes may rewrite all their files, so the next backup is nearly a full one.',
+        'The command covers everything that was deleted before it began, also dropped keyspaces. It ends with exit code 0 only when all nodes are done. The nodes may rewrite all their files, so the next backup is nearly a full one.',
         'Nodes do this by themselves within 30 days, at a slower pace.',
-        'If a node or a directory holds the pass back, the command names it, and the exit code is 1. After that, and after Ctrl-C, the nodes go on.',
+        'If a node or a directory blocks the erasure, the command names it, and the exit code is 1. After that, and after Ctrl-C, the nodes go on.',
       ],
       forms: [''],
       options: {
-        timeout: textOr('30s', 'DURATION', 'how long to wait for a node or a directory that holds the pass back'),
+        timeout: textOr('30s', 'DURATION', 'how long to wait for a node or a directory that blocks the erasure'),
         ca,
       },
       args: [0, 0],

@@ -13,7 +13,7 @@ export const servers: Section = {
       about: [
         'It makes the certificates, and starts nothing. Paste each command that it prints into a shell on its server.',
         'A server is written [NAME=]HOST[:PORT][@[DATA-CENTRE/]RACK]. The replicas of a key go to different racks.',
-        'A node uses one core for requests. On three servers or more, --per-machine uses more cores: begin with one node for every two. Each server then counts as a rack, and its nodes run as services of systemd.',
+        'A node uses one core for requests. On three servers or more, --per-machine uses more cores: begin with one node for every two cores. Each server then counts as a rack, and its nodes run as services of systemd.',
       ],
       forms: ['HOST HOST HOST', '--topology FILE'],
       options: {
@@ -21,7 +21,7 @@ export const servers: Section = {
         'per-machine': text('NUMBER', 'how many nodes each server runs, on consecutive ports (default: 1)'),
         witness: list(
           'HOST',
-          'add a small server in a data centre of its own, which votes and gets no replicas of default',
+          'add a small server in a data centre of its own, which votes and gets no replicas of the keyspace default',
         ),
         'also-named': list('NAME', 'make the certificates valid for this name too, such as that of a load balancer'),
         topology: text('FILE', 'make certificates for the cluster that this file describes'),
@@ -70,12 +70,12 @@ export const servers: Section = {
         new: flag('invite a new server, which joins the cluster'),
         witness: text(
           'HOST',
-          'invite a small server in a data centre of its own, which votes and gets no replicas of default',
+          'invite a small server in a data centre of its own, which votes and gets no replicas of the keyspace default',
         ),
         replace: text('NODE', 'invite a server in place of this node, which is down for good'),
         'per-machine': text(
           'NUMBER',
-          'how many nodes the server is to run, to use more of its cores (default with --new: as the others)',
+          'how many nodes the server runs, to use more of its cores (default with --new: as many as the other servers)',
         ),
         move: text('NODE', 'give this node another address; it keeps its data'),
         yes,
@@ -95,7 +95,7 @@ export const servers: Section = {
     }),
     define({
       name: 'certificate',
-      summary: 'make a certificate for somebody who may do everything',
+      summary: 'make a certificate for an administrator, with all permissions',
       forms: ['NAME'],
       options: { ca: clusterFolder },
       args: [1, 1],
@@ -107,7 +107,7 @@ export const servers: Section = {
       summary: 'start and stop servers as the cluster wants',
       about: [
         'It follows the decision of the autoscaler until it is stopped. In Kubernetes it runs in a pod, and changes one StatefulSet for each zone. It reports pods that do not start, and withdraws new ones that do not join in time.',
-        'Elsewhere it runs your two shell commands, with the variables SERVER_NAME, SERVER_RACK and SERVER_DATA_CENTRE. The start command first prints the address of the new server, and then reads its invitation from standard input. The stop command runs only for a server that is no member, also after a failed start.',
+        'Elsewhere it runs your two shell commands, with the variables SERVER_NAME, SERVER_RACK and SERVER_DATA_CENTRE. The start command first prints the address of the new server, and then reads its invitation from standard input. The stop command runs only for a server that is not in the cluster, also after a failed start.',
       ],
       forms: ['statefulset/NAME…', '--start COMMAND --stop COMMAND'],
       options: {

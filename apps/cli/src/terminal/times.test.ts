@@ -28,7 +28,7 @@ it.each([
   ...['1', '0', '2027', '1798977600', 'yesterday 1', 'Okt 3 2026', '12:00', 'noon', ''],
   ...['2027-02-30', '2027-02-29T12:00:00Z', '31 Apr 2027', '2027-02-30:12:00', '29 Feb 27', '3 Jan 55', '1/27'],
 ])('%j is refused', (text) => {
-  expect(() => readTime('at', text)).toThrow('--at takes a time such as');
+  expect(() => readTime('at', text)).toThrow('--at must be a time such as');
 });
 
 it.each([

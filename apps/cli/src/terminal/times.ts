@@ -62,7 +62,7 @@ export function readTime(option: string, text: string): Date {
   const parsed = parseTime(text);
   if (parsed === undefined) {
     const fault = Number.isNaN(Date.parse(text)) ? '' : ', which is ambiguous';
-    throw usageError(`--${option} takes a time such as 2026-12-31T23:59:00Z, got ${text}${fault}`);
+    throw usageError(`--${option} must be a time such as 2026-12-31T23:59:00Z, got ${text}${fault}`);
   }
   if (parsed.hasZone) return new Date(parsed.ms);
   // `Date` reads a date without a clock in UTC, and all else in the zone of this machine.

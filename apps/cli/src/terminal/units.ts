@@ -28,7 +28,7 @@ export function formatDuration(ms: number): string {
 export function readWholeNumber(option: string, text: string, from = 1, to = Number.MAX_SAFE_INTEGER): number {
   if (/^\d+$/.test(text) && Number(text) >= from && Number(text) <= to) return Number(text);
   const range = to === Number.MAX_SAFE_INTEGER ? `of at least ${from}` : `from ${from} to ${to}`;
-  throw usageError(`--${option} needs a whole number ${range}, got "${text}"`);
+  throw usageError(`--${option} must be a whole number ${range}, got "${text}"`);
 }
 
 /** @param share from 0 to 1 */

@@ -156,7 +156,7 @@ function requestList(name: 'requests' | 'hour', requests: readonly SlowRequest[]
 function describeDetails({ outcome, deletedKeys = 0, slowestReplica, receipt }: SlowRequest): string {
   const facts = [
     outcome === 'refused' && 'refused after its wait',
-    deletedKeys > 0 && `passed ${deletedKeys} deleted ${deletedKeys === 1 ? 'key' : 'keys'}`,
+    deletedKeys > 0 && `skipped ${deletedKeys} deleted ${deletedKeys === 1 ? 'key' : 'keys'}`,
     slowestReplica && `waited ${formatLatency(slowestReplica.latencyMs)} for ${slowestReplica.name}`,
     receipt && describeReceipt(receipt),
   ];

@@ -90,7 +90,7 @@ it('shows the causes of slow requests, and the earlier ones of the last hour', (
   expect(report.slice(-3).map((line) => line.replaceAll(/ +/g, ' '))).toEqual([
     'slow in last hour keyspace outcome took wait at ago bytes',
     'jobs/ default scan page 3.0s 2.0s node-1 35m 1.0 MB',
-    ' passed 5000 deleted keys · waited 900ms for node-3',
+    ' skipped 5000 deleted keys · waited 900ms for node-3',
   ]);
   const view = new TopView(activity);
   view.press('h');

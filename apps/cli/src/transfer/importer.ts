@@ -138,9 +138,9 @@ export class Importer {
     const { name, conflict } = this.#target.info;
     if (own.length === 0) return 'the key is empty';
     if (typeof own === 'string' && /\p{Surrogate}/u.test(own)) return 'the key has half a surrogate pair';
-    if (key.length > maxKeyBytes) return `a key has at most ${maxKeyBytes} bytes, got ${key.length}`;
+    if (key.length > maxKeyBytes) return `a key must not exceed ${maxKeyBytes} bytes, got ${key.length}`;
     const large = values.find(({ bytes }) => bytes.length > maxValueBytes);
-    if (large !== undefined) return `a value has at most ${maxValueBytes} bytes, got ${large.bytes.length}`;
+    if (large !== undefined) return `a value must not exceed ${maxValueBytes} bytes, got ${large.bytes.length}`;
     const early = values.find(({ expiresAt = Infinity }) => expiresAt < earliestDeadlineMs)?.expiresAt;
     if (early !== undefined) {
       const remedy = 'for a duration use --ttl, and for no deadline write 0';

@@ -329,7 +329,7 @@ it('refuses a first line that does not end', async () => {
 
 it('refuses a header with more columns than a value can hold', async () => {
   const wide = `id,a${','.repeat(2e5)}b`;
-  const refusal = 'the header has 200002 columns, and a value has at most 1 MiB';
+  const refusal = 'the header has 200002 columns, but a value must not exceed 1 MiB';
   expect(await read(`${wide}\n1,x`)).toEqual([`line 1: ${refusal}`]);
   expect(await read(`id,a\n${wide}\n1,x`)).toEqual([`line 2: ${refusal}`]);
 });
@@ -365,9 +365,9 @@ describe('lines of kv export', () => {
     ['{"key":"a","value":{"json":1,"text":"1"}}', 'a value is an object with one of json, text and base64'],
     ['{"key":"a","value":{"base64":"?"}}', 'not base64'],
     ['{"key":"a?","encoding":"base64url","value":{"json":1}}', 'the key is not base64url'],
-    ['{"key":"a","deadline":"2030-01-02 03:04","value":{"json":1}}', 'a deadline is a time with its zone'],
-    ['{"key":"a","contentType":"é","value":{"json":1}}', 'a content type has'],
-    ['{"key":"a","siblings":[]}', 'siblings is a list of objects'],
+    ['{"key":"a","deadline":"2030-01-02 03:04","value":{"json":1}}', 'a deadline must be a time with its zone'],
+    ['{"key":"a","contentType":"é","value":{"json":1}}', 'a content type must have'],
+    ['{"key":"a","siblings":[]}', 'siblings must be a non-empty list of objects'],
   ])('%s is refused', async (line, message) => {
     const [error] = await entriesIn(line, { keys: [] });
     expect(error).toBeInstanceOf(BadLine);

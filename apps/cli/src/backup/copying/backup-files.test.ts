@@ -201,7 +201,7 @@ describe('of a running node', () => {
 
   it('names lead out of no folder, be they typed or in a backup that somebody else made', async () => {
     for (const name of ['../up', 'a/b', '', '.hidden', 'ä']) {
-      await expect(backUp('--name', name)).rejects.toThrow('the name of a backup has letters');
+      await expect(backUp('--name', name)).rejects.toThrow('the name of a backup must have at most 195 letters');
     }
     expect(filesIn()).toEqual([]);
     await backUp('--name', 'good');
@@ -218,7 +218,7 @@ describe('of a running node', () => {
   });
 
   it.each([
-    [['--name', 'x', '--keep', '0'], '--keep takes how many backups'],
+    [['--name', 'x', '--keep', '0'], '--keep must be a number of backups'],
     [['--name', 'x', '--follow'], 'leave out --name'],
     [['--verify', '--keep', '1'], 'leave out --follow and --keep'],
     [['--keyspace', 'x'], 'Unknown option'],

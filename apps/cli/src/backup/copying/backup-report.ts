@@ -29,12 +29,12 @@ export function describeScope(document: BackupDocument): string[] {
   const { uncovered = [] } = document;
   const [dataCentre, ...also] = centresIn(document);
   if (dataCentre === undefined) return [];
-  const lacking = `it lacks these keyspaces, of which ${dataCentre} had too few replicas: ${uncovered.join(', ')}`;
+  const lacking = `the backup lacks these keyspaces, of which ${dataCentre} had too few replicas: ${uncovered.join(', ')}`;
   return [
     `it is a backup of ${dataCentre}, and has writes of other data centres only if they had arrived there`,
     ...(also.length === 0
       ? []
-      : [`it also has the nodes of ${also.join(', ')}, because some keyspaces need their replicas`]),
+      : [`the backup also has the nodes of ${also.join(', ')}, because some keyspaces need their replicas`]),
     ...(uncovered.length === 0 ? [] : [lacking]),
   ];
 }

@@ -164,7 +164,7 @@ async function tryOnce(
     const released = (await askEach(endpoint, holdersIn(first), 'POST', `${path}/release`)) as {
       readonly held: boolean;
     }[];
-    if (!released.every(({ held }) => held)) throw new CommandError(`${notAtOnce}: they are very busy`, busy);
+    if (!released.every(({ held }) => held)) throw new CommandError(`${notAtOnce}: the nodes are too busy`, busy);
     // In another epoch a member may have given data to one that was copied before.
     if (moments.some(({ epoch }) => epoch !== members.epoch)) throw moved;
     await checkHandovers(endpoint, members);

@@ -120,7 +120,7 @@ async function getFrom(
   const options = { ...splitAddress(address), path, headers, timeout, signal: stopped, agent, ...tls };
   const response = await new Promise<IncomingMessage>((resolve, reject) => {
     const request = dialingRequest(tls !== undefined, options, resolve);
-    request.on('timeout', () => request.destroy(new Error(`it sent nothing for ${timeout} ms`)));
+    request.on('timeout', () => request.destroy(new Error(`the node sent nothing for ${timeout} ms`)));
     request.on('error', reject).end();
   }).catch(({ message }: Error) => {
     stopped?.throwIfAborted();

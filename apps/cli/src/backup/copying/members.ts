@@ -86,7 +86,9 @@ async function readCentre(endpoint: Endpoint, status: Status, name: string): Pro
   const { clusterId, founding, epoch, members } = status;
   if (!members.some(({ dataCentre }) => dataCentre === name)) {
     const known = [...new Set(members.flatMap(({ dataCentre }) => dataCentre ?? []))].join(', ');
-    throw usageError(`no node is in the data centre ${name}: ${known ? `choose one of ${known}` : 'none has one'}`);
+    throw usageError(
+      `no node is in the data centre ${name}: ${known ? `choose one of ${known}` : 'the nodes have no data centres'}`,
+    );
   }
   const coverage = await widestCoverage(endpoint, status, name);
   const there = members.filter(({ dataCentre = '' }) => [name, ...coverage.also].includes(dataCentre));
@@ -174,7 +176,7 @@ export function howToSave({ members }: Pick<Status, 'members'>, keyspaces: Statu
   return [
     ...(exports.length === 0
       ? []
-      : ['the remaining replicas may lack the latest writes. To save what they have:', ...exports]),
+      : ['the remaining replicas may lack the latest writes. To save their data:', ...exports]),
     ...(strong.length === 0
       ? []
       : [`a strong keyspace cannot be read without most of its replicas: ${strong.join(', ')}`]),
@@ -189,7 +191,7 @@ async function explainShortage(endpoint: Endpoint, status: Status): Promise<Comm
   if (down.length > 0) {
     const up = withoutWitnesses(status.members).find(({ state }) => state !== 'down')?.dataCentre;
     const isSiteDown = up !== undefined && howToSave(status, status.keyspaces).length > 0;
-    const remedy = isSiteDown ? `. To save what is left, add --data-centre ${up}` : '';
+    const remedy = isSiteDown ? `. To save the remaining data, add --data-centre ${up}` : '';
     return new CommandError(`${tooFew}: ${howToBringBack(status)} first${remedy}`, 'MEMBER_DOWN');
   }
   const { state } = (await askAny(endpoint, 'GET', '/v1/cluster/plan')) as PlanView;

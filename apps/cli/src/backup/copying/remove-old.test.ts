@@ -54,7 +54,7 @@ it('a backup fails if the target does not keep its files, and only a good one ha
     truncateSync(file);
     return keep.call(this, file, name);
   });
-  await expect(backUp('lost')).rejects.toThrow('does not keep what it is given');
+  await expect(backUp('lost')).rejects.toThrow('does not store files intact');
   expect([names(), await ageMetric()]).toEqual([[], undefined]);
   await backUp('kept');
   const createdMs = Date.parse(documentOf('kept').created);

@@ -57,7 +57,7 @@ export async function removeOld(
   const foreign = sameKind.filter((backup) => !others.includes(backup)).map(({ name }) => name);
   if (foreign.length > 0)
     lines.push(
-      `these backups are not encrypted as the new one is, and stay until you remove them: ${foreign.join(', ')}`,
+      `these backups differ from the new backup in their encryption, and stay until you remove them: ${foreign.join(', ')}`,
     );
   let verification = old.length === 0 ? undefined : verifyFully(target, made, stopped);
   await verification;

@@ -155,7 +155,9 @@ export class Transfer {
     this.warnings.push(...found.flat());
     if (endangered === undefined) return;
     const verdict = `no backup is made: keyspace ${endangered.name} may have too few intact replicas`;
-    throw new CommandError([...found.flat(), `${verdict}. The nodes now repair what they can: try again`].join('\n'));
+    throw new CommandError(
+      [...found.flat(), `${verdict}. The nodes now repair the corruption where possible: try again`].join('\n'),
+    );
   }
 
   async #forEachMember<Result>(work: (member: Member, index: number) => Promise<Result>): Promise<Result[]> {
@@ -232,7 +234,7 @@ export class Transfer {
     const stored = stemOf(file, this.#encryption) + sha256;
     const damage = await this.files.keep(path, `${folderOf(member)}/${stored}`, stopped, this.#stopped);
     if (damage !== undefined)
-      throw new CommandError(`${this.#target.name} does not keep what it is given: ${damage}`, 'BACKUP_DAMAGED');
+      throw new CommandError(`${this.#target.name} does not store files intact: ${damage}`, 'BACKUP_DAMAGED');
     this.newFiles += 1;
     this.newBytes += file.bytes;
     return stored;

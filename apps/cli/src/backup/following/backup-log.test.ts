@@ -68,7 +68,7 @@ it('brings back what there was at a moment between two fetches, in every kind of
   expect(siblings.map(({ value }) => value).sort()).toEqual(['bread', 'milk']);
   const late = new Date(until.getTime() + 60_000).toISOString();
   await expect(restoreFrom('--at', late, ...all)).rejects.toThrow(`to ${until.toISOString()}`);
-  await expect(restoreFrom('--at', 'noon', ...all)).rejects.toThrow('--at takes a time such as');
+  await expect(restoreFrom('--at', 'noon', ...all)).rejects.toThrow('--at must be a time such as');
 });
 
 it('a restore stores a short log only once in TMPDIR', async () => {
@@ -104,7 +104,7 @@ it('is read to its end where no moment is named, and not needed for the moment o
   await follow('next', backup);
   await values.set('key', 'new');
   const until = await fetchNow(backup);
-  expect(await restoreFrom('--keyspace', 'default')).toContain(`with what was written until ${until.toISOString()}`);
+  expect(await restoreFrom('--keyspace', 'default')).toContain(`with the writes until ${until.toISOString()}`);
   expect(await values.get('key')).toBe('new');
   await expect(restoreFrom('--keyspace', 'shop')).rejects.toThrow(
     'choose one of default, or an earlier time with --at',
@@ -193,7 +193,7 @@ it('names the latest moment that it has if its last segments are missing or cut'
   expect(await values.get('key')).toBe('late');
   // Only the header is left, which makes a valid segment.
   truncateSync(second, 64);
-  await expect(restoreFrom('--keyspace', 'default')).rejects.toThrow(`written later, add --at ${early}`);
+  await expect(restoreFrom('--keyspace', 'default')).rejects.toThrow(`the later writes, add --at ${early}`);
   await expect(backUp(['--to', folder, '--verify'])).rejects.toThrow(`are missing or corrupted after ${early}`);
   expect(await restoreFrom('--keyspace', 'default', '--at', early)).not.toContain('corrupted');
   expect(await values.get('key')).toBe('early');
@@ -206,7 +206,7 @@ it('refuses a restore if one log is lost and another member was down', async () 
   await source.kv.keyspace('default').set('key', 'value');
   await fetchNow(backup);
   for (const segment of segmentsOf(0)) rmSync(segment);
-  await expect(restoreFrom('--keyspace', 'default')).rejects.toThrow('too few replicas of it can be read');
+  await expect(restoreFrom('--keyspace', 'default')).rejects.toThrow('too few of its replicas can be read');
 });
 
 it('stays whole if a member restarts, or if its index is damaged while it is followed', {}, async () => {

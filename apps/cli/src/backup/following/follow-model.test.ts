@@ -154,7 +154,7 @@ async function check(steps: readonly Step[]): Promise<void> {
       const restored = restore(['--from', run.folder, '--at', at.toISOString()]);
       await (isStored ? restored : expect(restored).rejects.toMatchObject({ code: 'NO_BACKUP' }));
       if (!isStored) continue;
-      const isInDoubt = said.mock.calls.some(([line]) => /cannot tell when|lacks any keyspace/.test(String(line)));
+      const isInDoubt = said.mock.calls.some(([line]) => /at an unknown time|lacks any keyspace/.test(String(line)));
       const found = await takeContents(kv);
       if (!(isInDoubt && mayBeInDoubt)) expect({ found, isInDoubt }).toEqual({ found: contents, isInDoubt: false });
     }

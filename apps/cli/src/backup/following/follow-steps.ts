@@ -73,7 +73,7 @@ export function stepsToFollow(
       newest = log;
       if (last !== undefined) await endFollowed(endpoint(), last, log);
       for (const line of copied.centre?.remedy ?? []) warn(line);
-      say(`${describeBackup(target, copied)}\nwhat is written from now on is copied too, until you stop this command`);
+      say(`${describeBackup(target, copied)}\nall writes from now on are copied too, until you stop this command`);
       endRemoval = removeInBackground(target, copied, keep);
       return log;
     },

@@ -53,7 +53,7 @@ export async function follow<Backup>(steps: FollowSteps<Backup>): Promise<void> 
       // A cluster that grows node by node needs several backups in a row, and each of them helps.
       if (code === 'NODE_JOINED') begun = 0;
       const next =
-        backup === undefined ? 'another backup begins' : 'the nodes keep what is written until this works again';
+        backup === undefined ? 'another backup begins' : 'the nodes keep new writes until copying works again';
       if (message !== said && !stopped.aborted) steps.warn(`${message}: ${next}`);
       said = message;
     }

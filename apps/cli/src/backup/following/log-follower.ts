@@ -173,7 +173,7 @@ export class LogFollower {
     const last = this.#ends.get(member.id);
     const repeated = segments.filter(({ name }) => last !== undefined && name <= last.name).at(-1);
     if (repeated !== undefined && (repeated.name !== last?.name || repeated.bytes !== last.bytes)) {
-      throw new CommandError(`the log of ${member.name} was set back since backup ${this.name}`, 'UNKNOWN_BACKUP');
+      throw new CommandError(`the log of ${member.name} was rolled back since backup ${this.name}`, 'UNKNOWN_BACKUP');
     }
     for (const segment of segments) {
       if (last === undefined || segment.name > last.name) await this.#copySegment(endpoint, member, segment);

@@ -100,7 +100,7 @@ export async function chooseBackup(target: Target, name: string | undefined, at:
   const backup = asOf(best, at ?? best.latest);
   if (backup.log !== undefined && backup.log.marks === undefined) {
     warnings.push(
-      'release 0.2.0 copied this log, and did not list its segments: if the last ones are lost, it ends earlier',
+      'release 0.2.0 copied this log, and did not list its segments: if the last segments are lost, the restore ends at an earlier time',
     );
   }
   return { backup, warnings };
@@ -142,7 +142,7 @@ function namedKeyspaces({ name: backup, document, log }: ChosenBackup, names: re
 }
 
 export function describeChoice({ name, document, log }: ChosenBackup): string {
-  const more = log === undefined ? '' : `, with what was written until ${log.until.toISOString()}`;
+  const more = log === undefined ? '' : `, with the writes until ${log.until.toISOString()}`;
   return `backup ${name}, made ${document.created}${more}`;
 }
 
@@ -165,7 +165,7 @@ function doubtAbout({ after, at, members }: Departure, document: BackupDocument,
     .map(({ name }) => name);
   if (names.length === 0) return undefined;
   const cause = `nodes left between ${after} and ${at}, before their last writes were copied`;
-  const exact = `With --at ${after} or --at ${at} all are exact`;
+  const exact = `With --at ${after} or --at ${at} all values are exact`;
   return { names, reason: `${cause}: keys of ${names.join(', ')} may get older values. ${exact}` };
 }
 

@@ -99,7 +99,7 @@ export class LiveKeys {
     // An acknowledged write may be on one replica only, and the restored value would win over it.
     return this.#keyspace.getEntry(key, { level: 'all', sloppy: false }).catch((cause: KvError) => {
       if (cause.code !== 'TOO_FEW_REPLICAS') throw cause;
-      const rule = 'all replicas must be up to restore a prefix where the last write wins';
+      const rule = 'all replicas must be up to restore a prefix of a last-write-wins keyspace';
       throw new CommandError(`${rule}: ${cause.message}`, cause.code, { cause });
     });
   }

@@ -42,5 +42,8 @@ export async function dropAside({ keyspaces }: KvClient, aside: string): Promise
 
 function consentNeeded(name: string): CommandError {
   const choices = `add --yes to replace them, or first save them with kv export --keyspace ${name}`;
-  return new CommandError(`it has values that were written during the restore: ${choices}`, 'CONFIRMATION_NEEDED');
+  return new CommandError(
+    `the keyspace has values that were written during the restore: ${choices}`,
+    'CONFIRMATION_NEEDED',
+  );
 }

@@ -138,7 +138,7 @@ export class OpenCopies {
     const { document, log } = this.#backup;
     const absent = document.absent + (log?.marks?.at(-1)?.absent ?? 0);
     const isTooMuch = (damaged: number): boolean => areTooFewLeft(keyspace, { damaged, absent }, centresIn(document));
-    const tooFew = 'too few replicas of it can be read';
+    const tooFew = 'too few of its replicas can be read';
     if (isTooMuch(closed)) {
       const problem = `keyspace ${keyspace.name} is not restored: ${tooFew}`;
       throw this.#tooFew(problem, `. ${this.#remedy(keyspace)}`);
@@ -189,7 +189,7 @@ export class OpenCopies {
     const latest = log?.marks?.findLast(
       ({ until, absent }, index) => until > document.created && hasMarks(index + 1, absent),
     );
-    return `To do without what was written later, add --at ${latest?.until ?? document.created}`;
+    return `To restore without the later writes, add --at ${latest?.until ?? document.created}`;
   }
 
   /** Ignores errors: the stores are temporary, and only this command used them. */

@@ -191,7 +191,7 @@ class Restore {
       // If this fails, the next restore names the keyspaces that are left.
       await state.discard().catch(() => undefined);
       const selection = remaining.map(({ name }) => `--keyspace ${name}`).join(' ');
-      if (results.length > 0) hints.push(`to restore what is left, add ${selection}`);
+      if (results.length > 0) hints.push(`to restore the remaining keyspaces, add ${selection}`);
     }
     const done = [...this.#copies.damages, ...results.map((each) => describeResult(each, isDry))];
     if (done.length + hints.length === 0) return error;
@@ -207,7 +207,9 @@ export function describeResult(
 ): string {
   return [
     `keyspace ${name} ${isDry ? `would be ${replaces ? 'replaced' : 'created'}` : 'is restored'}: ${written} values`,
-    ...(lacking.length > 0 ? [`it has no replicas in ${lacking.join(', ')}, where this cluster has no server`] : []),
+    ...(lacking.length > 0
+      ? [`the keyspace has no replicas in ${lacking.join(', ')}, where this cluster has no server`]
+      : []),
     ...(refused > 0 ? [describeRefused({ refused, crowded })] : []),
     ...differences,
     ...(behind.length > 0 ? [`${behind.join(', ')} may serve the old values for a while`] : []),

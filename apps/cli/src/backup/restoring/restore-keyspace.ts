@@ -76,7 +76,7 @@ export async function restoreKeyspace(source: KeyspaceSource, to: KeyspaceDestin
   } catch (error) {
     if (await isRenamed(complete).catch(() => false)) return resultOf(complete, []);
     const isRejected = (error as KvError).outcome === 'rejected';
-    throw failed(isRejected ? 'is not restored' : 'may be restored or not', error as Error);
+    throw failed(isRejected ? 'is not restored' : 'may or may not have been restored', error as Error);
   }
 }
 
@@ -120,7 +120,7 @@ async function updateSettings(temporary: string, keyspace: BackedUpKeyspace, to:
 }
 
 export function describeRefused({ refused, crowded }: Pick<Checkpoint, 'refused' | 'crowded'>): string {
-  return `${refused} siblings are missing, of keys that had too many, such as ${printable(crowded[0] ?? '')}`;
+  return `${refused} siblings are missing, because some keys had too many siblings, such as ${printable(crowded[0] ?? '')}`;
 }
 
 async function idOf(endpoint: Endpoint, name: string): Promise<number | undefined> {

@@ -70,7 +70,7 @@ async function readHeader(name: string, readRange: ReadRange, decrypter: Decrypt
     const key = new Uint8Array(hkdfSync('sha256', fileKey, bytes.subarray(end, start), 'payload', 32));
     return { key, start, chunks, plainBytes };
   }
-  throw corrupted('it has no whole header');
+  throw corrupted('its header is incomplete');
 }
 
 /** The nonce has the index of the chunk and marks the last one. So a moved chunk fails, and so does the end of a truncated file. */

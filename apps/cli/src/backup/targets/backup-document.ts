@@ -116,7 +116,7 @@ export function haveSameKeys(a: BackupDocument, b: BackupDocument): boolean {
 export function checkBackupName(name: string): void {
   if (fileName.safeParse(name + suffix).success) return;
   throw new CommandError(
-    `the name of a backup has letters, digits, ".", "_" and "-", got ${JSON.stringify(name)}`,
+    `the name of a backup must have at most ${200 - suffix.length} letters, digits, ".", "_" and "-", and must not begin with "." or "-", got ${JSON.stringify(name)}`,
     'USAGE',
   );
 }

@@ -36,7 +36,7 @@ export class Encryption {
     for (const key of this.publicKeys) {
       // The message does not repeat the argument, which may be a private key.
       if (!this.#add(key))
-        throw usageError('--encrypt-to takes a whole public key (age1…), as kv backup key prints it');
+        throw usageError('--encrypt-to must be a whole public key (age1…), as kv backup key prints it');
     }
   }
 
@@ -72,7 +72,8 @@ export class PrivateKeys {
       text = readPem(path);
     } catch (error) {
       if (error instanceof TextEncodingError) throw new CommandError(error.message, 'WRONG_BACKUP_KEY');
-      if (/AGE-SECRET-KEY/i.test(path)) throw usageError('--key-file takes the name of a file, and not the key itself');
+      if (/AGE-SECRET-KEY/i.test(path))
+        throw usageError('--key-file must be the name of a file, and not the key itself');
       throw refuse(`cannot be read (${(error as NodeJS.ErrnoException).code})`);
     }
     const keys = new PrivateKeys(path);

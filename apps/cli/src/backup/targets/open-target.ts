@@ -25,7 +25,7 @@ export async function openTarget(
   if (name.startsWith('s3:')) return S3Target.open(name, { findsCredentials, isVirtualHosted });
   const url = findUrlAsPath(name);
   if (url === undefined) return new FolderTarget(name);
-  const refusal = `backups are in a directory or in s3://BUCKET/FOLDER, but got a URL (${url.scheme}://…): ${wayTo(url.scheme)}`;
+  const refusal = `backups must be in a directory or in s3://BUCKET/FOLDER, but got a URL (${url.scheme}://…): ${wayTo(url.scheme)}`;
   if (url.existing === undefined) throw usageError(refusal);
   const found = `the earlier backups to this URL are only on this machine, in ${url.existing}`;
   if (use === 'write') throw usageError(`${refusal}\n${found}`);

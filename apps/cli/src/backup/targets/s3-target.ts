@@ -75,7 +75,8 @@ export class S3Target implements Target {
 
   /** @throws CommandError */
   static async open(name: string, options: S3Options = {}): Promise<S3Target> {
-    if (!form.test(name)) throw new CommandError(`storage is named like s3://BUCKET/FOLDER, got ${name}`, 'USAGE');
+    if (!form.test(name))
+      throw new CommandError(`an S3 location must have the form s3://BUCKET/FOLDER, got ${name}`, 'USAGE');
     return new S3Target(name, await openClient(options), await makeTemporaryFolder(), options);
   }
 

@@ -219,6 +219,6 @@ describe.skipIf(!isServerThere)(`storage that speaks the protocol of S3${how}`, 
       'set AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_REGION',
     );
     vi.stubEnv('AWS_SECRET_ACCESS_KEY', keys.secretKey);
-    await expect(openTarget('s3://../up')).rejects.toThrow('storage is named like s3://BUCKET/FOLDER');
+    await expect(openTarget('s3://../up')).rejects.toThrow('an S3 location must have the form s3://BUCKET/FOLDER');
   });
 });

@@ -5,7 +5,7 @@ import type { Invocation, Report } from '../../command-line/command.ts';
 import { CommandError, usageError } from '../../terminal/command-error.ts';
 
 export async function run({ options: { to }, usage, kv }: Invocation<{ readonly to?: string }>): Promise<Report> {
-  if (!to) throw usageError(`say where to keep the private key: write ${usage}`);
+  if (!to) throw usageError(`--to must name a file for the private key: write ${usage}`);
   const privateKey = await generateX25519Identity();
   const publicKey = await identityToRecipient(privateKey);
   await writeFile(to, `# public key: ${publicKey}\n${privateKey}\n`, { flag: 'wx', mode: 0o600, flush: true }).catch(

@@ -10,7 +10,7 @@ import { warn } from '../../terminal/say.ts';
 
 export async function run({ options, usage }: Invocation<TargetOptions & { readonly from?: string }>): Promise<Report> {
   const { from } = options;
-  if (!from) throw usageError(`say where the backups are: write ${usage}`);
+  if (!from) throw usageError(`--from must name the location of the backups: write ${usage}`);
   const target = await openTarget(from, options);
   try {
     const { backups, damaged } = await readDocuments(target, await listDocuments(target));

@@ -31,21 +31,24 @@ interface Options extends TargetOptions {
 
 export async function run({ options, usage }: Invocation<Options>): Promise<Outcome> {
   const { to, name = nameOf(new Date()), ca, follow: follows, verify } = options;
-  if (!to) throw usageError(`say where the backup is to be kept: write ${usage}`);
+  if (!to) throw usageError(`--to must name a location for the backup: write ${usage}`);
   if (options.keep !== undefined && !/^[1-9]\d{0,5}$/.test(options.keep)) {
-    throw usageError(`--keep takes how many ${follows ? 'days' : 'backups'} are to be kept, got ${options.keep}`);
+    throw usageError(
+      `--keep must be a number of ${follows ? 'days' : 'backups'} from 1 to 999999, got ${options.keep}`,
+    );
   }
   checkBackupName(name);
   if (follows && options.name !== undefined) {
     throw usageError('--follow may make several backups, and names them itself: leave out --name');
   }
   if (verify && (follows || options.keep !== undefined)) {
-    throw usageError('--verify only reads the backups that there are: leave out --follow and --keep');
+    throw usageError('--verify only reads existing backups: leave out --follow and --keep');
   }
   if (verify && options['skip-verified'] !== undefined)
     throw usageError('--verify reads all files: leave out --skip-verified');
   const skipVerifiedMs = readDuration('skip-verified', options['skip-verified'] ?? '0');
-  if (verify && options.rate !== undefined) throw usageError('--rate limits the making of a backup: leave it out');
+  if (verify && options.rate !== undefined)
+    throw usageError('--rate must not be given with --verify, which makes no backup');
   const bytesPerSecond =
     options.rate === undefined ? undefined : readWholeNumber('rate', options.rate, 1, 1_000_000) * 2 ** 20;
   const encryption = options['encrypt-to'].length === 0 ? undefined : new Encryption(options['encrypt-to']);

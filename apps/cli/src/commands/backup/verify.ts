@@ -14,7 +14,7 @@ interface Options extends TargetOptions {
 
 export async function run({ options, usage }: Invocation<Options>): Promise<Report> {
   const { from, name, 'key-file': keyFile } = options;
-  if (!from) throw usageError(`say where the backups are: write ${usage}`);
+  if (!from) throw usageError(`--from must name the location of the backups: write ${usage}`);
   const keys = keyFile === undefined ? undefined : await PrivateKeys.read(keyFile);
   const target = await openTarget(from, options);
   try {

@@ -52,7 +52,7 @@ function readOperations(args: readonly string[], options: KeyOptions): Operation
   const operations: Operation[] = [];
   for (let word = words.shift(); word !== undefined; word = words.shift()) {
     if (!Object.hasOwn(operands, word)) {
-      throw usageError(`an operation begins with one of ${Object.keys(operands).join(', ')}, got ${showKey(word)}`);
+      throw usageError(`an operation must begin with one of ${Object.keys(operands).join(', ')}, got ${showKey(word)}`);
     }
     const verb = word as Operation['verb'];
     const needed = operands[verb];

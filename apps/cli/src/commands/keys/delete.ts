@@ -93,7 +93,7 @@ function deleteAll({ keyspace }: OpenKeyspace, { bounds, levels, total, stopped 
       return await deleteScanned(keyspace, entries(), { options: levels, maxInFlight: maxWritesInFlight, onDeleted });
     } catch (error) {
       const { code, cause } = error as KvError;
-      const done = `deleted ${counted(deleted, 'key')} before that; run it again for the rest`;
+      const done = `deleted ${counted(deleted, 'key')} before the failure; run the command again for the rest`;
       throw failureAfter(code === 'SOME_FAILED' ? cause : error, done, { deleted });
     }
   });

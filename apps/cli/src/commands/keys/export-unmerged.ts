@@ -23,7 +23,7 @@ export async function run({ options, args: [folder = ''], kv }: Invocation<Optio
   const files = new NodeFileSystem(folder);
   if (!(await files.exists('manifest.db'))) {
     throw new CommandError(
-      `${folder} is not the directory of a node: ${kv} status names those of removed ones`,
+      `${folder} is not the directory of a node: ${kv} status names the directories of removed nodes`,
       'NOT_FOUND',
     );
   }

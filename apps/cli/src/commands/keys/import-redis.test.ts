@@ -87,8 +87,8 @@ describe.skipIf(Number(version?.[1] ?? 0) < 8)('from a real Redis (needs redis-s
       'left out "": the key is empty',
       'left out "jobs\\u001b[2J": it is a list',
       'left out fading: a field of the hash has an expiry of its own',
-      'left out heavy: a hash has at most 1048576 bytes',
-      'left out large: a value has at most 1048576 bytes, got 1048577',
+      'left out heavy: a hash must not exceed 1048576 bytes',
+      'left out large: a value must not exceed 1048576 bytes, got 1048577',
       'left out scores: it is a sorted set',
     ]);
     expect(err).toContain('imported 1 key into keyspace strong, and left out 6 keys');

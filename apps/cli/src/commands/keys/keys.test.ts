@@ -176,7 +176,7 @@ it.each([
   ['increment a', 'a counter needs a strong keyspace'],
   ['increment a 9007199254740993 -k strong', 'below 2^53'],
   ['atomic put a 1', 'needs a strong keyspace, and default is eventual'],
-  ['atomic set a 1 -k strong', 'an operation begins with one of check, put'],
+  ['atomic set a 1 -k strong', 'an operation must begin with one of check, put'],
   ['atomic delete a put b -k strong', 'the last operation is incomplete: put KEY VALUE'],
   ['atomic get a delete b -k strong', 'get cannot be mixed with other operations'],
   ['delete', 'name either a key, a range'],

@@ -44,7 +44,8 @@ const endingSignals = (
 export async function run({ options, args: [typed = '', ...command], kv, json }: Invocation<Options>): Promise<number> {
   const name = readKey(typed, options);
   const ttlMs = readDuration('ttl', options.ttl);
-  if (ttlMs < 100 || ttlMs > 86_400_000) throw usageError(`--ttl of a lock is 100ms to 1d, got "${options.ttl}"`);
+  if (ttlMs < 100 || ttlMs > 86_400_000)
+    throw usageError(`--ttl of a lock must be from 100ms to 1d, got "${options.ttl}"`);
   const waitMs = options.wait === undefined ? undefined : readDuration('wait', options.wait);
   return withKeyspace(options, async ({ keyspace, info }) => {
     requireStrong(info, 'lock', kv);

@@ -37,7 +37,10 @@ async function readInput(): Promise<Uint8Array> {
     chunks.push(chunk);
     length += chunk.length;
     if (length > maxValueBytes) {
-      throw new CommandError(`a value has at most ${maxValueBytes} bytes, and the input has more`, 'VALUE_TOO_LARGE');
+      throw new CommandError(
+        `a value must not exceed ${maxValueBytes} bytes, but the input is larger`,
+        'VALUE_TOO_LARGE',
+      );
     }
   }
   return Buffer.concat(chunks);

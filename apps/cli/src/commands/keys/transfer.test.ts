@@ -127,7 +127,7 @@ describe('a file with bad lines', () => {
   const problems = [
     'line 4: the key is empty',
     'line 6: the row has 1 field, and the header names 2',
-    'line 7: a value has at most 1048576 bytes, got 1048593',
+    'line 7: a value must not exceed 1048576 bytes, got 1048593',
   ];
   const keys = async (prefix: string) => sorted((await shell(`list ${prefix}`)).out);
 
@@ -213,7 +213,7 @@ it.each([
   ['import -', siblingsLine, 'line 1: the key has 2 siblings, and keyspace default keeps only one value'],
   ['import -', 'id\n1', 'name the column of the keys with --key FIELD'],
   ['import - --key id', '{"id":"\\ud800"}', 'line 1: the key has half a surrogate pair'],
-  ['import - --key id --charset klingon', 'id\n1', '--charset takes an encoding'],
+  ['import - --key id --charset klingon', 'id\n1', '--charset must be an encoding'],
   ['import no-such.csv --key id', '', 'there is no file no-such.csv'],
   ['import . --key id', '', 'is a directory'],
 ])('%s refuses %j', async (line, input, message) => {

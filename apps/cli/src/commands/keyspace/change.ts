@@ -27,7 +27,7 @@ export async function run({ options, args: [name = ''], kv }: Invocation<Options
     }
     if (options.wait) await awaitStill(endpoint);
     const mayMove = (settings.replicas !== undefined || options.spread) && !options.wait;
-    const hint = mayMove ? `, and its replicas follow: ${kv} plan --wait shows how far they are` : '';
+    const hint = mayMove ? `, and its replicas may move: ${kv} plan --wait shows the progress` : '';
     const done = `keyspace ${name} is changed${hint}`;
     return reportKeyspace(keyspaces, changed, done, (keyspace) => consequencesOf(keyspace, settings));
   });

@@ -16,7 +16,7 @@ interface Options {
 
 export async function run({ options: { ca, wait, add, replace } }: Invocation<Options>): Promise<Report> {
   if (add === undefined && replace !== undefined) throw usageError('--replace needs --add with the new server');
-  if (add !== undefined && wait) throw usageError('--add changes nothing that could be waited for: leave out --wait');
+  if (add !== undefined && wait) throw usageError('--add only shows a preview: leave out --wait');
   const endpoint = findEndpoint(ca);
   if (add === undefined) return reportPlan(await (wait ? awaitStill : readPlan)(endpoint));
   const { name, host, port, place } = readServer(add);

@@ -14,7 +14,8 @@ interface Options extends Destination {
 export async function run({ options, args: [name], usage }: Invocation<Options>): Promise<Report> {
   const { admin, metrics, ttl } = options;
   const allow = options.allow.map(readGrant);
-  if (allow.length === 0 && !admin && !metrics) throw usageError(`say what it may do: write ${usage}`);
+  if (allow.length === 0 && !admin && !metrics)
+    throw usageError(`a token must have --allow, --admin or --metrics: write ${usage}`);
   if (ttl !== undefined) readDuration('ttl', ttl);
   return issueToken(options, '/v1/access', { name, allow, admin, metrics, ttl });
 }
@@ -24,7 +25,7 @@ function readGrant(text: string): Grant {
   const [, verbs = '', keyspace = '', prefix] = /^([a-z,]+) +([^/\s]+)(?:\/(.*))?$/s.exec(text) ?? [];
   if (verbs === '') {
     throw usageError(
-      `--allow takes what may be done and where, such as 'get,put shop/cart:' or 'get *', got '${text}'`,
+      `--allow must name operations and a keyspace, such as 'get,put shop/cart:' or 'get *', got '${text}'`,
     );
   }
   if (prefix === '') {

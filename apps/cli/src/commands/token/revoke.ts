@@ -11,7 +11,7 @@ export async function run({ options, args }: Invocation<Options>): Promise<Repor
   const id = idIn(args);
   const answer = await askAny(findTlsEndpoint(options.ca), 'DELETE', `/v1/access/${encodeURIComponent(id)}`);
   const { behind } = answer as { readonly behind: readonly string[] };
-  const later = `; ${behind.join(', ')} may take it until the others can reach them`;
+  const later = `; ${behind.join(', ')} may accept the token until the other nodes can reach them`;
   const text = `token ${id} is revoked${behind.length === 0 ? '' : later}`;
   return { text, json: { id, behind } };
 }

@@ -131,7 +131,7 @@ it('asks as the member of this server where nothing else says who asks', async (
 });
 
 it.each([
-  [['create', 'web'], 'say what it may do: write kv token create'],
+  [['create', 'web'], 'a token must have --allow, --admin or --metrics: write kv token create'],
   [['create', 'web', '--allow', 'shop'], "such as 'get,put shop/cart:'"],
   [['create', 'web', '--allow', 'read shop'], 'expected one of "get"|"put"|"delete"|"scan"'],
   [['create', 'web', '--allow', 'get shop/'], "To allow all keys of the keyspace, write 'get shop'"],

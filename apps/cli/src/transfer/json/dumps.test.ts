@@ -199,7 +199,7 @@ describe('a dump of DynamoDB', () => {
   it.each([
     ['{"Items":[],"Count":0}', []],
     ['{"pk":{"N":"1,\\"x\\":2"}}', ['line 1: "pk" is not a value of DynamoDB, such as {"S": "text"}']],
-    [`{"pk":${'{"L":['.repeat(2e4)}${']}'.repeat(2e4)}}`, ['line 1: an item has at most 64 levels']],
+    [`{"pk":${'{"L":['.repeat(2e4)}${']}'.repeat(2e4)}}`, ['line 1: an item must not be nested deeper than 64 levels']],
   ])('may be empty or broken (%#)', async (input, result) => {
     expect(await read(input, options)).toEqual(result);
   });

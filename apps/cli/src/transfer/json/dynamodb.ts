@@ -64,7 +64,7 @@ export function plainItem(item: JsonObject, depth = 0): string {
 }
 
 function attribute(value: unknown, depth: number): string | undefined {
-  if (depth > maxDepth) throw new Error(`an item has at most ${maxDepth} levels`);
+  if (depth > maxDepth) throw new Error(`an item must not be nested deeper than ${maxDepth} levels`);
   if (!isAttribute(value)) return undefined;
   const [type = '', content] = Object.entries(value)[0] ?? [];
   return types.get(type)?.(content, depth);

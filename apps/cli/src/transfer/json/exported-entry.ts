@@ -37,17 +37,17 @@ export function exportedEntry(source: TextRecord): ImportEntry {
 function siblingsIn(siblings: unknown): JsonObject[] {
   const isSibling = (item: unknown): item is JsonObject => isObject(item) && hasOnly(valueNames, item);
   if (Array.isArray(siblings) && siblings.length > 0 && siblings.every(isSibling)) return siblings;
-  throw new Error(`siblings is a list of objects with ${valueNames.join(', ')}`);
+  throw new Error(`siblings must be a non-empty list of objects with ${valueNames.join(', ')}`);
 }
 
 function valueIn({ value, deadline, contentType: named }: JsonObject): ImportValue {
   const { bytes, contentType: usual } = readValueForm(value);
   const contentType = named ?? usual;
   if (typeof contentType !== 'string' || !/^[ -~]+$/.test(contentType) || contentType.length > maxContentTypeBytes) {
-    throw new Error(`a content type has 1 to ${maxContentTypeBytes} printable ASCII characters`);
+    throw new Error(`a content type must have 1 to ${maxContentTypeBytes} printable ASCII characters`);
   }
   if (deadline === undefined) return { bytes, contentType };
   const expiresAt = typeof deadline === 'string' ? parseZonedTime(deadline) : undefined;
-  if (expiresAt === undefined) throw new Error('a deadline is a time with its zone, such as 2030-12-31T23:59:00Z');
+  if (expiresAt === undefined) throw new Error('a deadline must be a time with its zone, such as 2030-12-31T23:59:00Z');
   return { bytes, contentType, expiresAt: expiresAt || undefined };
 }

@@ -12,7 +12,7 @@ export function parseRecord(record: TextRecord, maxMib: number): JsonObject {
   const { text } = record;
   const length = text.length > maxMib * 2 ** 20 ? leastBytes(text) : 0;
   if (length > maxMib * 2 ** 20) {
-    throw new BadLine(record, `the record has at least ${length} bytes, and a value has at most 1 MiB`);
+    throw new BadLine(record, `the record has at least ${length} bytes, but a value must not exceed 1 MiB`);
   }
   let parsed: unknown;
   try {

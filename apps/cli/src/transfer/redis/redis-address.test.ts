@@ -16,6 +16,6 @@ it.each([
 it.each(['redis://', 'redis://:secret@old/x', 'redis://:secret@old?db=1', 'redis://old:1#secret@old'])(
   'refuses the URL %s without quoting it',
   (url) => {
-    expect(() => readRedisAddress(url)).toThrow(/^the URL of a Redis is (?!.*secret)/);
+    expect(() => readRedisAddress(url)).toThrow(/^the URL of a Redis must be (?!.*secret)/);
   },
 );

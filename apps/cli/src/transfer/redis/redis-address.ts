@@ -15,7 +15,9 @@ export function readRedisAddress(text: string): RedisAddress {
   const url = URL.canParse(text) ? new URL(text) : undefined;
   const digits = /^\/?(\d{0,4})$/.exec(url?.pathname ?? '?')?.[1];
   if (url === undefined || url.host === '' || url.search !== '' || url.hash !== '' || digits === undefined) {
-    throw usageError('the URL of a Redis is redis://[USER:PASSWORD@]HOST[:PORT][/DATABASE], or rediss://… with TLS');
+    throw usageError(
+      'the URL of a Redis must be redis://[USER:PASSWORD@]HOST[:PORT][/DATABASE], or rediss://… with TLS',
+    );
   }
   const host = url.hostname.replace(/^\[(.*)\]$/, '$1');
   const connection = {

@@ -93,7 +93,7 @@ export class RedisServer implements Disposable {
   /** Returns a text if the value cannot be copied. */
   async #readString(key: Buffer): Promise<Entry | string | undefined> {
     const bytes = await this.#redis.strlen(key);
-    if (bytes > maxValueBytes) return `a value has at most ${maxValueBytes} bytes, got ${bytes}`;
+    if (bytes > maxValueBytes) return `a value must not exceed ${maxValueBytes} bytes, got ${bytes}`;
     const value = await this.#redis.getBuffer(key);
     return value === null ? undefined : stringEntry(value.toString('latin1'));
   }
@@ -111,7 +111,7 @@ export class RedisServer implements Disposable {
         if (!fields.has(field)) bytes += field.length + value.length;
         fields.set(field, value);
       }
-      if (bytes > maxValueBytes) return `a hash has at most ${maxValueBytes} bytes`;
+      if (bytes > maxValueBytes) return `a hash must not exceed ${maxValueBytes} bytes`;
       cursor = next.toString();
     } while (cursor !== '0');
     return fields.size === 0 ? undefined : hashEntry(fields);

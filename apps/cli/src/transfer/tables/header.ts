@@ -43,7 +43,7 @@ export function findHeader(head: string, dialectsOf: DialectsOf, keys: readonly 
     // The user probably means the number of a column, and a row of data happens to have it.
     if (rows.some((row) => row.line < header.line && byWidth(row, header) === 0)) {
       const found = `line ${header.line} has ${quotedNames(keys)}, but it looks like the rows above it`;
-      throw new CommandError(`--key takes the name of a column: ${found}. ${withoutHeader}`, 'NO_HEADER');
+      throw new CommandError(`--key must be the name of a column: ${found}. ${withoutHeader}`, 'NO_HEADER');
     }
     notes.add('numeric-header', header.line);
   }
@@ -82,7 +82,8 @@ export function columnOf(field: string, names: readonly string[]): number {
  */
 export function columnNames(cells: readonly string[], line: number, notes: Notes): string[] {
   const width = widthOf({ cells });
-  if (width > maxColumns) throw new BadLine({ line }, `the header has ${width} columns, and a value has at most 1 MiB`);
+  if (width > maxColumns)
+    throw new BadLine({ line }, `the header has ${width} columns, but a value must not exceed 1 MiB`);
   const named = cells.slice(0, width);
   if (named.includes('')) notes.add('unnamed-column', line);
   const names = new Set<string>();

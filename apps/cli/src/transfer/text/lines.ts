@@ -51,7 +51,7 @@ export class RecordText {
     if (text.length === length) return { line, lastLine, text };
     return new BadLine(
       { line, lastLine },
-      `the record is longer than ${this.#maxMib} MiB, and a value has at most 1 MiB`,
+      `the record is longer than ${this.#maxMib} MiB, but a value must not exceed 1 MiB`,
     );
   }
 }

@@ -78,7 +78,7 @@ function decoderFor(head: Uint8Array, charset: string | undefined): TextDecoder 
   try {
     return new TextDecoder(markedEncoding(head) ?? charset, { fatal: true });
   } catch {
-    throw new CommandError(`--charset takes an encoding such as windows-1252, got ${charset}`, 'UNKNOWN_ENCODING');
+    throw new CommandError(`--charset must be an encoding such as windows-1252, got ${charset}`, 'UNKNOWN_ENCODING');
   }
 }
 
