@@ -13,7 +13,7 @@ import { StorageError } from '../core/base/errors.ts';
 
 const PACKAGE = '@kv/lsm-storage';
 /** The version in package.json, which a bundle does not contain. */
-export const VERSION = '0.10.0';
+export const VERSION = '0.11.0';
 
 /** The files on the stack while this module loads. */
 const LOADING = runningFiles();
