@@ -96,7 +96,7 @@ class WorkerManifest implements Manifest {
     return this.#call('commit', edit);
   }
 
-  erase(): Promise<void> {
+  erase(): Promise<boolean> {
     return this.#call('erase');
   }
 

@@ -80,26 +80,34 @@ describe('erase', () => {
     expect(before.filter((name) => !after.includes(name))).toHaveLength(2);
   });
 
-  it('rewrites no file and no manifest for new keys and keys in `except`, also after a restart', async () => {
+  it('rewrites no file for new keys and keys in `except`, also after a restart', async () => {
     const { disk, engine, erase } = await filledScene();
     await engine.put(bytes('record'), bytes('first'));
     await deleteKeys(engine, everyTenth);
     await erase();
     await engine.close();
     const before = await dataFilesOf(disk);
-    let vacuums = 0;
-    const again = await sceneOn(
-      disk,
-      {},
-      { wrapManifest: (inner) => Object.assign(inner, { erase: async () => void vacuums++ }) },
-    );
+    const again = await sceneOn(disk, {});
     await again.engine.put(bytes('record'), bytes('second'));
     await again.engine.put(bytes('1300 new'), bytes('new'));
     const report = await again.erase({ except: [{ from: bytes('r'), to: undefined }] });
     expect(await dataFilesOf(disk)).toEqual(expect.arrayContaining(before));
-    expect([report.complete, vacuums]).toEqual([true, 0]);
-    await again.erase();
-    expect(vacuums).toBe(1);
+    expect(report.complete).toBe(true);
+  });
+
+  it('lets close() end the pass between two steps of the manifest', async () => {
+    const { disk, engine } = await filledScene();
+    await engine.close();
+    let steps = 0;
+    let closed: Promise<void> | undefined;
+    const erase = async (): Promise<boolean> => {
+      if (++steps === 3) closed = again.engine.close();
+      return steps < 100;
+    };
+    const again = await sceneOn(disk, {}, { wrapManifest: (inner) => Object.assign(inner, { erase }) });
+    await expect(again.erase()).rejects.toMatchObject({ code: 'CLOSED' });
+    await closed;
+    expect(steps).toBe(3);
   });
 
   it('does not repeat the finished steps of an aborted pass', async () => {

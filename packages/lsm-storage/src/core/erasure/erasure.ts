@@ -6,7 +6,7 @@
 import { CorruptionError, isDiskFull } from '../base/errors.ts';
 import { storeBytesOf } from '../compaction/working-space.ts';
 import { bytesOf } from '../manifest/run-outline.ts';
-import { eraseManifest, markerOf } from './erase-manifest.ts';
+import { eraseManifest } from './erase-manifest.ts';
 import { type EraseOptions, type ErasureObstacle, type ErasureReport, resolveEraseOptions } from './erase-options.ts';
 import { type ErasureDependencies, ErasurePass, POLL_MS } from './erasure-pass.ts';
 import { findLeftovers, type IsReplaced } from './leftovers.ts';
@@ -21,7 +21,7 @@ export interface ErasureSteps {
   rewriteOldest(pass: ErasurePass): Promise<void>;
   relocateValues(pass: ErasurePass): Promise<void>;
   findLeftovers(pass: ErasurePass, isReplaced: IsReplaced): Promise<ErasureObstacle[]>;
-  eraseManifest(pass: ErasurePass, marker: Uint8Array | undefined): Promise<void>;
+  eraseManifest(pass: ErasurePass): Promise<void>;
 }
 
 /** The kinds of obstacles that disappear without an operator's action. */
@@ -92,7 +92,7 @@ export class Erasure {
 
   /** The manifest keeps the index of a run while a reader uses it, so the manifest is erased after the last reader. */
   async #awaitRemovals(pass: ErasurePass): Promise<void> {
-    const { isReplaced, marker } = await takeStock(pass);
+    const isReplaced = await takeStock(pass);
     let lasting = pass.heldBy;
     let isManifestDue = true;
     for (let waitedMs = 0; ; ) {
@@ -100,7 +100,7 @@ export class Erasure {
       if (isManifestDue && !leftovers.some(({ kind }) => kind === 'reader')) {
         isManifestDue = false;
         pass.heldBy = lasting;
-        await noting(pass, () => this.steps.eraseManifest(pass, marker));
+        await noting(pass, () => this.steps.eraseManifest(pass));
         lasting = pass.heldBy;
         // A checkpoint may have copied the old manifest meanwhile.
         continue;
@@ -128,17 +128,15 @@ async function retireLog(pass: ErasurePass): Promise<void> {
 }
 
 /** Notes the files that are live after the rewrites. The files of a running job must not count as replaced. */
-async function takeStock(pass: ErasurePass): Promise<{ isReplaced: IsReplaced; marker: Uint8Array | undefined }> {
+async function takeStock(pass: ErasurePass): Promise<IsReplaced> {
   const { store, maintenance } = pass.use;
   let [end, live] = [0, new Set<number>()];
-  let marker: Uint8Array | undefined;
   await pass.rewrite(() => {
     [end, live] = [store.nextFileNumber, new Set(store.files.all().map((file) => file.description.number))];
-    marker = markerOf(store);
     return undefined;
   });
   await pass.until(Promise.allSettled([maintenance.flusher.attempt]));
-  return { isReplaced: (number) => number < end && !live.has(number) && store.files.get(number) === undefined, marker };
+  return (number) => number < end && !live.has(number) && store.files.get(number) === undefined;
 }
 
 /** Runs a step. If a full disk or corruption stops it, this adds the obstacle to the pass and returns false. */

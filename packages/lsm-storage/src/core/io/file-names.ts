@@ -10,8 +10,6 @@ export const RESERVE_FILE = '0000000000.reserve';
 export const EARLIER_RESERVE_FILE = 'reserve';
 /** An empty marker file that says that the value files hold much garbage of range deletions. */
 export const DROPPED_FILE = '0000000000.dropped';
-/** A marker file that says that the manifest has no deleted key. Without it, the next erasure rewrites the manifest. */
-export const ERASED_FILE = '0000000000.erased';
 export const CHECKPOINTS_DIRECTORY = 'checkpoints';
 /** Holds one subdirectory for each consumer of the kept log. */
 export const KEPT_DIRECTORY = 'kept';
@@ -64,7 +62,7 @@ export function highestFileNumber(names: readonly string[]): number {
 
 /** True for the files and directories of a store. An application may keep its own files beside them. */
 export function isStoreFile(name: string): boolean {
-  const isNumbered = /^\d{10,}\.(?:log|run|values|obsolete|reserve|dropped|erased)(?:\.|$)/.test(name);
+  const isNumbered = /^\d{10,}\.(?:log|run|values|obsolete|reserve|dropped)(?:\.|$)/.test(name);
   return (
     isNumbered || name.startsWith(MANIFEST_FILE) || [LOCK_FILE, CHECKPOINTS_DIRECTORY, KEPT_DIRECTORY].includes(name)
   );

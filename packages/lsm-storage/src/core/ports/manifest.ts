@@ -137,10 +137,11 @@ export interface Manifest {
    */
   commit(edit: ManifestEdit): Promise<void>;
   /**
-   * Durably removes all traces of deleted rows from the manifest's files. It changes no state, and no `commit` runs
-   * meanwhile. A manifest that keeps no such traces leaves this method out.
+   * Takes one short step to remove all traces of deleted rows from the manifest's files, and resolves to true if more
+   * steps remain. The last step makes the removal durable. It changes no state, and after a `commit` it begins again.
+   * A manifest that keeps no such traces leaves this method out.
    */
-  erase?(): Promise<void>;
+  erase?(): Promise<boolean>;
   /** Writes and syncs a copy of the current manifest at a new path, with other `openings` if they are given. */
   copyTo(path: string, openings?: readonly Opening[]): Promise<void>;
   /** Opens such a copy read-only, without changing the disk. The copy must be closed separately. */

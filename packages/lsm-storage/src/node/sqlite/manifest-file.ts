@@ -9,6 +9,7 @@ import { fileError } from '../system/file-errors.ts';
 import { syncDirectory, syncFile } from '../system/make-directory.ts';
 import { createForSqlite, modesIn } from '../system/private-files.ts';
 import { shortageBehind } from '../system/shortage.ts';
+import { ManifestEraser } from './manifest-eraser.ts';
 import { refuseForeignLogOf, writeLogAgain } from './manifest-log.ts';
 import { openSqlite } from './open-sqlite.ts';
 import { manifestError, type SqliteDatabase, SqliteManifest, type SqliteManifestOptions } from './sqlite-manifest.ts';
@@ -23,6 +24,7 @@ class ManifestFile extends SqliteManifest {
   #database: SqliteDatabase | undefined;
   /** The identity of the opening that the database file itself records, without its write-ahead log. */
   #identity: number | undefined;
+  #eraser: ManifestEraser | undefined;
 
   constructor(path: string) {
     const beforeLoad = (database: SqliteDatabase): void => {
@@ -41,18 +43,30 @@ class ManifestFile extends SqliteManifest {
   }
 
   override commit(edit: ManifestEdit): Promise<void> {
+    this.#eraser?.restart();
     return this.#findingShortage(() => {
       const identity = edit.openings?.at(-1)?.identity;
       return identity === this.#identity ? super.commit(edit) : this.#recordOpening(edit, identity);
     });
   }
 
-  override erase(): Promise<void> {
+  override erase(): Promise<boolean> {
     return this.#findingShortage(async () => {
-      await super.erase();
-      // SQLite does not sync the truncation of its log, so a crash could bring the old pages back.
-      await syncFile(resolve(this.#directory, `${MANIFEST_FILE}-wal`));
+      const path = resolve(this.#directory, MANIFEST_FILE);
+      try {
+        return await (this.#eraser ??= new ManifestEraser(this.#database as SqliteDatabase, path)).step();
+      } catch (cause) {
+        throw cause instanceof StorageError || manifestError(cause) !== cause
+          ? cause
+          : fileError(cause, `erasing ${path}`);
+      }
     });
+  }
+
+  override async close(): Promise<void> {
+    const eraser = this.#eraser;
+    this.#eraser = undefined;
+    await super.close().finally(() => eraser?.close());
   }
 
   async #findingShortage<T>(work: () => Promise<T>): Promise<T> {

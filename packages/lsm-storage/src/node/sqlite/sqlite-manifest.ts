@@ -145,7 +145,7 @@ export class SqliteManifest implements Manifest {
   }
 
   /** `secure_delete` is not enough: SQLite also leaves copies of rows in a page when it moves them to another. */
-  async erase(): Promise<void> {
+  async erase(): Promise<boolean> {
     await this.#copying;
     guarded(() => {
       const sizeOf = (name: string): number => Number(this.#database.pragma(name, { simple: true }));
@@ -156,6 +156,7 @@ export class SqliteManifest implements Manifest {
       this.#database.pragma('wal_checkpoint(TRUNCATE)');
     });
     await this.#options.afterCommit?.(this.#database);
+    return false;
   }
 
   async copyTo(path: string, openings?: readonly Opening[]): Promise<void> {
