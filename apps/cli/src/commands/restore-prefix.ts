@@ -21,6 +21,7 @@ import { CommandError, usageError } from '../terminal/command-error.ts';
 import { confirm } from '../terminal/confirm.ts';
 import { withProgress } from '../terminal/progress.ts';
 import { warn } from '../terminal/say.ts';
+import { formatDuration } from '../terminal/units.ts';
 import { untilStopped } from '../terminal/until-stopped.ts';
 
 /** The options of `kv restore`. */
@@ -82,6 +83,7 @@ export async function runForPrefix({ from, at, prefix: typed }: Request, options
     );
     const { counts, incomplete, damages, error } = result;
     const scope = describeScope(backup.document);
+    const skew = counts.changed > 0 && clockSpreadMs > 0 ? [describeSkew(clockSpreadMs)] : [];
     const json = {
       backup: backup.name,
       until: backup.log?.until ?? backup.document.created,
@@ -89,9 +91,14 @@ export async function runForPrefix({ from, at, prefix: typed }: Request, options
       keyspace: name,
       ...counts,
       incomplete: incomplete.map((key) => keyForm(Buffer.from(key), options.encoding)),
-      warnings: [...warnings, ...doubts, ...scope, ...damages],
+      warnings: [...warnings, ...doubts, ...scope, ...damages, ...skew],
     };
-    const done = [...damages, `${subject}: ${describeCounts(counts, options)}`, ...describeIncomplete(result, options)];
+    const done = [
+      ...damages,
+      `${subject}: ${describeCounts(counts, options)}`,
+      ...skew,
+      ...describeIncomplete(result, options),
+    ];
     if (error !== undefined)
       throw failureAfter(explained(error), [...done, 'it is safe to run the restore again'].join('\n'), json);
     if (incomplete.length === 0 && Object.values(counts).every((count) => count === 0)) {
@@ -130,6 +137,11 @@ function describeCounts(counts: PrefixResult['counts'], { replace, 'dry-run': is
     `${counts.expired} expired`,
     ...(counts.changed > 0 ? [`${counts.changed} written or deleted meanwhile, and left alone`] : []),
   ].join(', ');
+}
+
+function describeSkew(clockSpreadMs: number): string {
+  const spread = formatDuration(clockSpreadMs);
+  return `the clocks of the nodes differ by ${spread}, so keys that changed shortly before the restore are left alone too: a later run restores them`;
 }
 
 function describeIncomplete({ incomplete }: PrefixResult, options: Options): string[] {

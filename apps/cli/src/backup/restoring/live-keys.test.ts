@@ -21,7 +21,7 @@ async function versionOf(key: string): Promise<Version> {
 it.each([
   [0, 1000],
   [60_000, 61_000],
-  [86_400_000, 900_000],
+  [900_000, 901_000],
 ])('with clocks that are %d ms apart, LiveKeys.restore backdates the value by %d ms', async (spreadMs, ageMs) => {
   const nowMs = Date.now();
   vi.spyOn(BackdatedWriter.prototype, 'nowMs').mockReturnValue(nowMs);
@@ -31,11 +31,44 @@ it.each([
 
 it('LiveKeys.restore wins over a recent tombstone, and loses to a write with the next stamp', async () => {
   await source.kv.keyspace('default').delete('recent');
+  await vi.waitUntil(
+    async () => new BackdatedWriter(source.kv, 'default').nowMs() > (await versionOf('recent')).ms + 10,
+  );
   const next = { ...nextStamp(await versionOf('recent')), actor: '1'.padEnd(32, '0') };
-  expect(await restore('recent', 600_000)).toBe('restored');
+  expect(await restore('recent')).toBe('restored');
   const value = { contentType: 'text/plain', bytes: Buffer.from('new') };
   const { outcome } = await new BackdatedWriter(source.kv, 'default').set(Buffer.from('recent'), value, next, {});
   expect([outcome, await source.kv.keyspace('default').get('recent')]).toEqual(['applied', 'new']);
+});
+
+it('LiveKeys refuses clocks that are more than 15 minutes apart', () => {
+  expect(() => restore('apart', 900_001)).toThrow(expect.objectContaining({ code: 'CLOCKS_DIFFER' }));
+});
+
+it('LiveKeys.restore leaves a key alone that a writer with an earlier clock may have deleted meanwhile', async () => {
+  await source.kv.keyspace('default').delete('behind');
+  const { ms } = await versionOf('behind');
+  vi.spyOn(BackdatedWriter.prototype, 'nowMs').mockReturnValue(ms + 60_000);
+  expect([await restore('behind', 60_001), await restore('behind', 60_000)]).toEqual(['changed', 'restored']);
+});
+
+it.each([
+  [0, 45],
+  [10, 25],
+])('with clocks that are %d minutes apart, LiveKeys.restore writes no key after %d minutes', async (spread, limit) => {
+  const [beganMs, keyspace] = [Date.now(), source.kv.keyspace('default')];
+  const clock = vi.spyOn(BackdatedWriter.prototype, 'nowMs').mockReturnValue(beganMs);
+  const options = { replaces: false, isDry: false, clockSpreadMs: spread * 60_000 };
+  const live = new LiveKeys(source.kv, source.kv.cluster.keyspaces[0]!, options);
+  const [early, late] = [`early/${spread}`, `late/${spread}`];
+  const old = [{ contentType: 'text/plain', value: Buffer.from('old'), deadline: undefined }];
+  clock.mockReturnValue(beganMs + limit * 60_000);
+  expect(await live.restore(Buffer.from(early), old)).toBe('restored');
+  // An old version loses to each write since the start.
+  expect((await versionOf(early)).ms).toBe(beganMs - options.clockSpreadMs - 1000);
+  clock.mockReturnValue(beganMs + limit * 60_000 + 1);
+  await expect(live.restore(Buffer.from(late), old)).rejects.toMatchObject({ code: 'RESTORE_TOO_LONG' });
+  expect([await keyspace.has(late), await live.restore(Buffer.from(early), old)]).toEqual([false, 'present']);
 });
 
 it('LiveKeys.restore judges deadlines by the clock, although versions are a day ahead', async () => {
@@ -48,11 +81,12 @@ it('LiveKeys.restore judges deadlines by the clock, although versions are a day 
 
 it.each([
   [[], 0],
-  [[-5], 5],
-  [[3, 7], 7],
-  [[-5, 7], 12],
-])('clockSpreadOf the offsets %j is %d', (offsets, spreadMs) => {
-  expect(clockSpreadOf(offsets.map((offsetMs) => ({ offsetMs })))).toBe(spreadMs);
+  [[-5], 3],
+  [[3, 7], 5],
+  [[-5, 7], 8],
+  [[-2, 1], 0],
+])('clockSpreadOf the offsets %j, each with an error of 2, is %d', (offsets, spreadMs) => {
+  expect(clockSpreadOf(offsets.map((offsetMs) => ({ offsetMs, errorMs: 2 })))).toBe(spreadMs);
 });
 
 it('LiveKeys.restore needs all replicas where the last write wins', async () => {

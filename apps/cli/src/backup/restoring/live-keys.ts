@@ -5,10 +5,13 @@
  * - strong: the restored value has the condition that the key is unchanged.
  * - siblings: the restored values replace only the siblings that were read.
  * - last-write-wins: the restored value has a version from before the restore began.
+ *
+ * Only its tombstone shows that a key was deleted meanwhile, so the restore stops before the nodes may purge such a tombstone.
  */
 import { randomBytes } from 'node:crypto';
 import type { Entry, Keyspace, KeyspaceInfo, KvClient, KvError, SetOptions, Sibling } from '@kv/client-sdk';
 import { BackdatedWriter } from '@kv/client-sdk/internal';
+import { defaultOptions } from '@kv/cluster-node';
 import type { BucketReader } from '@kv/cluster-node/internal';
 import { compareVersions, nextStamp, parseVersion, type Version } from '@kv/quorum';
 import { CommandError } from '../../terminal/command-error.ts';
@@ -17,7 +20,7 @@ export type RestoredValue = ReturnType<BucketReader['unpack']>;
 
 /**
  * - `present`: the key keeps its value. With `replaces`, that value equals the backup's.
- * - `changed`: somebody has written or deleted the key since the restore began.
+ * - `changed`: somebody has written or deleted the key since the restore began, or may have, as the clocks differ.
  */
 export type KeyOutcome = 'restored' | 'replaced' | 'present' | 'changed' | 'expired';
 
@@ -39,13 +42,15 @@ export class IncompleteKey extends Error {
  * until closer to this restore, because it goes by versions.
  */
 const clockMarginMs = 1000;
-/** Replicas that have purged tombstones refuse versions that are an hour old. */
-const maxVersionAgeMs = 15 * 60_000;
+/** Nodes purge no younger tombstone, and refuse no younger version. The rest of their time is for requests in flight. */
+const maxVersionAgeMs = 0.75 * defaultOptions.purgeAfterMs;
+/** The spread counts twice in the age of a version, so this leaves a run a third of its time. */
+const maxClockSpreadMs = maxVersionAgeMs / 3;
 
-/** Returns the difference between the latest and the earliest clock. The offsets are from the clock of the node that reports them. */
-export function clockSpreadOf(offsets: readonly { readonly offsetMs: number }[]): number {
-  const all = offsets.map(({ offsetMs }) => offsetMs);
-  return Math.max(0, ...all) - Math.min(0, ...all);
+/** Returns how far the latest clock is surely ahead of the earliest. The offsets are from the clock of the node that reports them. */
+export function clockSpreadOf(offsets: readonly { readonly offsetMs: number; readonly errorMs: number }[]): number {
+  const latestMs = Math.max(0, ...offsets.map(({ offsetMs, errorMs }) => offsetMs - errorMs));
+  return latestMs - Math.min(0, ...offsets.map(({ offsetMs, errorMs }) => offsetMs + errorMs));
 }
 
 export class LiveKeys {
@@ -54,18 +59,19 @@ export class LiveKeys {
   readonly #backdated: BackdatedWriter;
   readonly #options: LiveKeysOptions;
   readonly #began: Version;
-  /** The time at which the restore began, by the earliest clock that a writer may have. */
+  /** The time at which the restore began, by the earliest clock of the nodes. */
   readonly #earliestMs: number;
 
-  /** The restore begins with this call. */
+  /** The restore begins with this call. @throws CommandError CLOCKS_DIFFER */
   constructor(client: KvClient, info: KeyspaceInfo, options: LiveKeysOptions) {
+    if (options.clockSpreadMs > maxClockSpreadMs) throw clocksDiffer(options.clockSpreadMs);
     // `getEntry` must not fail for a key with several siblings.
     this.#keyspace = client.keyspace<Uint8Array>(info.name, { raw: true, resolve: ([first]) => first as Uint8Array });
     this.#info = info;
     this.#backdated = new BackdatedWriter(client, info.name);
     this.#options = options;
     this.#began = this.#backdated.now();
-    this.#earliestMs = this.#backdated.nowMs() - Math.ceil(options.clockSpreadMs) - clockMarginMs;
+    this.#earliestMs = this.#backdated.nowMs() - Math.ceil(options.clockSpreadMs);
   }
 
   /** @param stored the value of the key in the backup, or all its siblings @throws KvError, CommandError, IncompleteKey */
@@ -84,12 +90,31 @@ export class LiveKeys {
     // The siblings are gone if the key was deleted between the two reads.
     if ((entry.found && siblings.length === 0) || [entry, ...siblings].some((each) => this.#isLater(each.version)))
       return 'changed';
+    if (!isDry) this.#checkAge();
     if (!isDry && !(await this.#write(key, values, entry, context))) return 'changed';
     return entry.found ? 'replaced' : 'restored';
   }
 
-  #isLater(version: string | undefined): boolean {
-    return version !== undefined && compareVersions(parseVersion(version), this.#began) > 0;
+  /** Returns the time by the latest clock of the nodes. */
+  #latestMs(): number {
+    return this.#backdated.nowMs() + this.#options.clockSpreadMs;
+  }
+
+  /** True if the write may have begun after the restore. After a wrong clock, old versions may be ahead of all clocks. */
+  #isLater(text: string | undefined): boolean {
+    if (text === undefined) return false;
+    const version = parseVersion(text);
+    return (
+      compareVersions(version, this.#began) > 0 || (version.ms > this.#earliestMs && version.ms <= this.#latestMs())
+    );
+  }
+
+  #checkAge(): void {
+    if (this.#latestMs() - this.#earliestMs <= maxVersionAgeMs) return;
+    const minutes = Math.floor((maxVersionAgeMs - 2 * this.#options.clockSpreadMs) / 60_000);
+    const problem = `the restore stopped after ${minutes} minutes, because it could soon miss that a key was deleted meanwhile`;
+    const remedy = 'a second run goes on; if that run restores no key, use a longer --prefix, or --as NAME';
+    throw new CommandError(`${problem}: ${remedy}`, 'RESTORE_TOO_LONG');
   }
 
   async #read(key: Uint8Array): Promise<Entry<Uint8Array>> {
@@ -127,7 +152,7 @@ export class LiveKeys {
 
   /** Returns a version that wins over the one that was read, and loses to the writes since the restore began. */
   #versionAbove(version: string | undefined): Version {
-    const ms = Math.max(this.#earliestMs, this.#backdated.nowMs() - maxVersionAgeMs);
+    const ms = this.#earliestMs - clockMarginMs;
     const read = version === undefined ? undefined : parseVersion(version);
     // While versions are ahead of the clocks, they differ only in their counters. So the next millisecond would be too high.
     const stamp = read !== undefined && read.ms >= ms ? nextStamp(read) : { ms, counter: 0 };
@@ -146,6 +171,12 @@ export class LiveKeys {
     }
     return true;
   }
+}
+
+function clocksDiffer(spreadMs: number): CommandError {
+  const rule = `for --prefix, the clocks of the nodes must differ by at most ${maxClockSpreadMs / 1000} s`;
+  const remedy = 'synchronise the clocks, or write --as NAME instead, and copy the keys from that keyspace';
+  return new CommandError(`${rule}, got ${Math.ceil(spreadMs / 1000)} s: ${remedy}`, 'CLOCKS_DIFFER');
 }
 
 function optionsFor({ contentType, deadline: expiresAt }: RestoredValue): SetOptions {
