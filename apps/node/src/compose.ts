@@ -388,10 +388,10 @@ class Node implements RunningNode {
 /** Refuses a node without a certificate if the cluster has tokens: it would let everybody in. @throws StartError */
 function needCertificateForTokens({ access }: ClusterNode): void {
   if (access.entries.length === 0) return;
-  const reason = 'this cluster has tokens, and a node without a certificate asks nobody for one';
+  const reason = 'this cluster has tokens, and a node without a certificate cannot check tokens';
   throw new StartError(
     'CERTIFICATE_MISSING',
-    `${reason}: name its certificate with --tls-certificate, or revoke all tokens first`,
+    `${reason}: name the node's certificate with --tls-certificate, or revoke all tokens first`,
   );
 }
 

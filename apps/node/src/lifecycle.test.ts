@@ -364,7 +364,7 @@ describe('a node that cannot start', () => {
 
   it('lists the valid names if --node is not in the topology', async () => {
     expect(await failureOf(start({ node: 'node-9' }))).toMatch(
-      /--node .*names no node of the topology: there is node-1/,
+      /--node .*names no node of the topology: choose one of node-1/,
     );
   });
 
@@ -383,7 +383,7 @@ describe('a node that cannot start', () => {
     const parent = freshFolder();
     writeFileSync(parent, 'a file');
     expect(await failureOf(start({ data: join(parent, 'data'), create: true }))).toContain(
-      `cannot make the directory ${parent}: something that is no directory has that name (EEXIST)`,
+      `cannot make the directory ${parent}: a file with that name exists (EEXIST)`,
     );
     if (process.getuid?.() === 0) return;
     const sealed = freshFolder();
@@ -401,7 +401,9 @@ it.skipIf(!existsSync('/proc'))('a node exits with an error if its data or log f
     const argv = [...(bundle === undefined ? source : [bundle]), ...args(place)];
     const limits = { encoding: 'utf8', timeout: 50_000, killSignal: 'SIGKILL' } as const;
     const { status, stderr } = spawnSync(process.execPath, argv, limits);
-    expect(stderr).toBe('node-1: cannot make the directory /proc/nope: /proc takes no directories (ENOENT)\n');
+    expect(stderr).toBe(
+      'node-1: cannot make the directory /proc/nope: /proc does not allow new directories (ENOENT)\n',
+    );
     expect(status).toBe(1);
   }
 });

@@ -123,7 +123,7 @@ function parseCluster(folder: string, text: string): RememberedCluster {
 function parseMember(folder: string, value: unknown, index: number): RememberedMember {
   const { id, name, created, dataCentre } = (value ?? {}) as Record<string, unknown>;
   if (typeof id !== 'string' || typeof name !== 'string' || typeof created !== 'boolean' || !(numberOf(name) > index)) {
-    throw damaged(folder, `its node ${index + 1} is not one of ours`);
+    throw damaged(folder, `its node ${index + 1} is not a valid entry`);
   }
   return { id, name, created, ...inDataCentre(dataCentre) };
 }

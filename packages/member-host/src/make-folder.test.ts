@@ -28,7 +28,7 @@ describe('makeFolder', () => {
     const file = join(folder, 'file');
     writeFileSync(file, '');
     expect(() => makeFolder(join(file, 'a', 'b'))).toThrow(
-      `cannot make the directory ${file}: something that is no directory has that name (EEXIST)`,
+      `cannot make the directory ${file}: a file with that name exists (EEXIST)`,
     );
   });
 
@@ -40,6 +40,6 @@ describe('makeFolder', () => {
     const options = { encoding: 'utf8', timeout: 30_000, killSignal: 'SIGKILL' } as const;
     const { stdout, signal } = spawnSync(process.execPath, ['--import', 'tsx', '-e', script], options);
     expect(signal).toBeNull();
-    expect(stdout).toBe('cannot make the directory /proc/nope: /proc takes no directories (ENOENT)\n');
+    expect(stdout).toBe('cannot make the directory /proc/nope: /proc does not allow new directories (ENOENT)\n');
   });
 });

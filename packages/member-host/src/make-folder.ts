@@ -42,8 +42,8 @@ function isFolder(path: string): boolean {
 
 function reasonOf({ code = '', message }: NodeJS.ErrnoException, parent: string): string {
   const reasons: Readonly<Record<string, string>> = {
-    EEXIST: 'something that is no directory has that name',
-    ENOENT: `${parent} takes no directories`,
+    EEXIST: 'a file with that name exists',
+    ENOENT: `${parent} does not allow new directories`,
     EACCES: `this user may not write in ${parent}`,
     EROFS: `${parent} cannot be written`,
     ENOSPC: 'the disk is full',

@@ -187,7 +187,7 @@ describe('CSV', () => {
     ['[1,2]', 'the input was read as CSV: if it is JSON, add --format json'],
     [gzipSync('id\n1').subarray(0, 12), 'the compressed input is corrupted or cut off'],
     ['PK\x03\x04', 'save the table as CSV'],
-    [Buffer.from('fffe000069000000', 'hex'), 'has zero bytes, as UTF-32'],
+    [Buffer.from('fffe000069000000', 'hex'), 'has zero bytes, so it may be UTF-32'],
   ])('refuses %j', async (input, message) => {
     expect(await read(input)).toEqual([expect.stringContaining(message)]);
   });
@@ -362,7 +362,10 @@ describe('lines of kv export', () => {
   it.each([
     ['{"key":"a","value":1}', 'name the field of its key with --key FIELD: it has "key", "value"'],
     ['{"key":"a","value":{"json":1},"ttl":5}', 'the record is not from kv export'],
-    ['{"key":"a","value":{"json":1,"text":"1"}}', 'a value is an object with one of json, text and base64'],
+    [
+      '{"key":"a","value":{"json":1,"text":"1"}}',
+      'the value must be an object with exactly one of json, text and base64',
+    ],
     ['{"key":"a","value":{"base64":"?"}}', 'not base64'],
     ['{"key":"a?","encoding":"base64url","value":{"json":1}}', 'the key is not base64url'],
     ['{"key":"a","deadline":"2030-01-02 03:04","value":{"json":1}}', 'a deadline must be a time with its zone'],

@@ -55,7 +55,9 @@ describe.skipIf(lacksChromium)(titled('a new user'), () => {
       const warning = nodes().locator('.notice');
       await warning.waitFor({ state: remedy === undefined ? 'detached' : 'visible' });
       if (remedy !== undefined) {
-        expect(await warning.innerText()).toMatch(new RegExp(`^The next fault costs the quorum.* First ${remedy}`));
+        expect(await warning.innerText()).toMatch(
+          new RegExp(`^One more fault will break the quorum.* First ${remedy}`),
+        );
       }
       const banner = await page.getByRole('region', { name: 'Health' }).innerText();
       if (node !== undefined) expect(banner.startsWith('All 3 nodes are up')).toBe(remedy === undefined);

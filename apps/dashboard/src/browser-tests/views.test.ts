@@ -155,7 +155,7 @@ describe.skipIf(lacksChromium)(titled('the dashboard'), () => {
       expect(await region('Hot keys').getByRole('link', { name: 'cold' }).count()).toBe(0);
       await region('Slowest requests').getByRole('button', { name: '1 hour' }).click();
       await region('Slowest requests').getByRole('table').getByRole('button').first().click();
-      await shows('Wait before its start');
+      await shows('Wait before the start');
       await region('Receipt of the request')
         .getByText(/needed \d answer/)
         .waitFor();
@@ -196,7 +196,7 @@ describe.skipIf(lacksChromium)(titled('the dashboard'), () => {
       for (const key of ['Tab', 'ArrowDown', 'Enter']) await page.keyboard.press(key);
       await shows('I am item:201');
       await page.getByRole('textbox', { name: 'Prefix or key' }).fill('nothing');
-      await shows('No key begins with this');
+      await shows('No key has this prefix');
     });
 
     it('opens a keyspace that has data, if the first one is empty', async () => {
@@ -488,7 +488,7 @@ describe.skipIf(lacksChromium)(titled('the dashboard'), () => {
       await button('Start the load').click();
       await button('Stop the load').click();
       await button('Start the load').waitFor();
-      await shows('It must stay: this page reaches no other node');
+      await shows('This node must keep running: the page reaches no other node');
       expect([await button('Kill node-1').count(), await button('Kill node-2').count()]).toEqual([0, 1]);
       await page.goto('about:blank');
       tunnel.close();

@@ -48,7 +48,7 @@ function outlookOf(
 ): string {
   const isDark = dataCentres.some(({ reachable }) => !reachable);
   if (canLose.availability < 0 && isDark && keyspaces.some(({ writeLevel }) => writeLevel.startsWith('local-')))
-    return 'Keyspaces at local levels need only the replicas in their own data centre. Requests to the others can fail.';
+    return 'Keyspaces at local levels need only the replicas in their own data centre. Requests to other keyspaces can fail.';
   if (canLose.data < 0) return 'Some keys have no replica on a node that is up.';
   if (canLose.availability < 0 && (canLose.reads ?? -1) >= 0 && brokenLinks !== undefined)
     return 'No node can write to a majority of the replicas of some keys, so requests for them can fail.';
@@ -120,7 +120,9 @@ function describeBrokenLinks({ brokenLinks = [] }: Status): string[] {
       ? `${from} cannot send large messages to ${peers}. Check the MTU of the path between them, or run sysctl net.ipv4.tcp_mtu_probing=1 on their servers.`
       : `${from} cannot talk to ${peers}. Check the network and the firewall between them.`;
   });
-  return firsts.length > named.length ? [...named, 'More nodes cannot talk: kv status names them all.'] : named;
+  return firsts.length > named.length
+    ? [...named, 'More nodes cannot reach each other: kv status lists them all.']
+    : named;
 }
 
 function describeCatchingUp({ name, figures }: Member): string[] {

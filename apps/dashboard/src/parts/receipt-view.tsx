@@ -9,7 +9,7 @@ type Replica = Receipt['replicas'][number];
 
 const answers: Readonly<Record<string, string>> = {
   applied: 'stored it',
-  superseded: 'has a newer one',
+  superseded: 'has a newer version',
   held: 'has a record',
   absent: 'has no record',
   refused: 'refused',

@@ -45,7 +45,8 @@ export function SignIn({ reason, onToken }: Props): VNode {
           Sign in
         </button>
         <p class="muted">
-          <code>kv token create</code> makes a token. The page keeps it in memory only, and shows what it may see.
+          <code>kv token create</code> creates a token. The page keeps the token in memory only, and shows only the data
+          that the token may read.
         </p>
       </form>
     </main>

@@ -90,7 +90,7 @@ export class KeptLog {
       }
       throw new Problem(
         'UNKNOWN_BACKUP',
-        `this node keeps no log for backup ${id}: its disk was full, or it was ended`,
+        `this node keeps no log for backup ${id}: its disk was full, or the backup was ended`,
       );
     }
   }

@@ -123,7 +123,7 @@ export class StorageCopy {
   /** Waits until the copy is complete, and lists its files. @throws Problem UNKNOWN_BACKUP, NOT_FOUND */
   async list(id: string): Promise<CopiedStorage> {
     const copy = this.#copyOf(id);
-    if (copy.made === undefined) throw new Problem('NOT_FOUND', `nobody has asked for the copy of backup ${id} yet`);
+    if (copy.made === undefined) throw new Problem('NOT_FOUND', `the copy for backup ${id} has not been started yet`);
     const sequence = await copy.made.complete;
     copy.files ??= await this.#filesOf(id);
     return { sequence, files: [...copy.files.values()] };
@@ -193,7 +193,7 @@ export class StorageCopy {
     if (this.#current?.id !== id) {
       throw new Problem(
         'UNKNOWN_BACKUP',
-        `this node has no copy for backup ${id}: it restarted, its disk was full, or nobody asked for it for three minutes`,
+        `this node has no copy for backup ${id}: the node restarted, its disk was full, or nobody asked for the copy for three minutes`,
       );
     }
     this.#current.expiry.refresh();

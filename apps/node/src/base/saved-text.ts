@@ -8,7 +8,7 @@ export class TextEncodingError extends Error {
 }
 
 /** Text with zero bytes is valid UTF-8, so a decoder does not reject it. */
-export const zeroBytes = 'has zero bytes, as UTF-32 has them, or UTF-16 without a byte order mark';
+export const zeroBytes = 'has zero bytes, so it may be UTF-32, or UTF-16 without a byte order mark';
 
 const byteOrderMarks = { efbbbf: 'utf-8', fffe: 'utf-16le', feff: 'utf-16be' };
 

@@ -9,7 +9,10 @@ import { StartError } from '../base/start-error.ts';
 export const foundingFile = 'founding.json';
 
 export const foundingSchema = z.object({
-  ticket: z.guid().optional().meta({ description: 'Drawn for an empty directory. Absent once the node has started.' }),
+  ticket: z
+    .guid()
+    .optional()
+    .meta({ description: 'A random ticket, created for an empty data directory. Absent once the node has started.' }),
   founding: z.guid().optional().meta({ description: 'The bootstrap id. Absent while the node waits.' }),
   tickets: z.array(z.guid()).optional().meta({ description: 'The tickets with which the cluster was bootstrapped.' }),
   refusedFor: z

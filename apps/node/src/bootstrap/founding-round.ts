@@ -34,6 +34,6 @@ export function judgeRound(
     return { type: 'found', tickets: [self.ticket, ...answers.flatMap(({ record }) => record.ticket ?? [])] };
   return {
     type: 'wait',
-    missing: heard.slice(0, 1).map(({ name }) => ({ name, reason: 'has not bootstrapped it yet' })),
+    missing: heard.slice(0, 1).map(({ name }) => ({ name, reason: 'has not bootstrapped the cluster yet' })),
   };
 }

@@ -114,7 +114,7 @@ export async function joinCluster(
   const { id, address, hasStarted } = kept;
   const topology = decodeTopologyRecord(Buffer.from(kept.topology ?? '', 'base64'));
   const self = topology.members.find((member) => member.id === id);
-  if (self === undefined) throw new StartError('CANNOT_JOIN', `${joinPath(data, joinFile)} is of another node`);
+  if (self === undefined) throw new StartError('CANNOT_JOIN', `${joinPath(data, joinFile)} belongs to another node`);
   // A new address is kept only when the node has started at it, so that later starts do not repeat a typing error.
   const isKept = hasStarted && address === found?.address;
   const started = async (): Promise<void> => (isKept ? undefined : keep({ ...kept, hasStarted: true }));
@@ -225,7 +225,7 @@ async function freeAddressAfter(at: string): Promise<string> {
   for (let next = port + 1; next <= Math.min(port + maxPorts, 65_535); next += 1) {
     if (await isFree(host, next)) return formatAddress({ host, port: next });
   }
-  throw new StartError('ADDRESS_UNAVAILABLE', `no port behind ${at} is free on this machine: name one with --listen`);
+  throw new StartError('ADDRESS_UNAVAILABLE', `no port above ${at} is free on this machine: name one with --listen`);
 }
 
 function isFree(host: string, port: number): Promise<boolean> {

@@ -33,7 +33,10 @@ function isOlder(version: string): boolean {
 export function checkCallerRelease(userAgent: string | undefined): void {
   if (userAgent !== undefined && !isOlder(/^kv-node\/(.*)/.exec(userAgent)?.[1] ?? '')) return;
   const found = `this server runs a release before 0.${oldestRelease}.0, and the cluster has been upgraded`;
-  throw new RequestError('MEMBERS_TOO_OLD', `${found}: install the release that the nodes run, and start it again`);
+  throw new RequestError(
+    'MEMBERS_TOO_OLD',
+    `${found}: install the release that the nodes run, and start this server again`,
+  );
 }
 
 const statusSchema = z.object({

@@ -28,15 +28,15 @@ const percent = z
 export const autoscalingOptions = {
   autoscale: bounds.optional().meta({
     value: 'FROM..TO',
-    description: 'the fewest and the most nodes; the cluster decides by its load how many it wants',
+    description: 'the minimum and maximum number of nodes; the cluster chooses its size by its load',
   }),
   autoscaleCpu: percent.optional().meta({
     value: 'PERCENT',
-    description: 'add nodes when their event loops are busy for more of the time than this: `60` if not given',
+    description: 'add nodes when their event-loop utilization exceeds this percentage: `60` if not given',
   }),
   autoscaleDisk: percent.optional().meta({
     value: 'PERCENT',
-    description: 'add nodes when the data takes more of their disk space than this: `70` if not given',
+    description: 'add nodes when their disk usage exceeds this percentage: `70` if not given',
   }),
   autoscaleOperations: z.coerce
     .number({ error: 'must be a number of operations' })
@@ -45,15 +45,15 @@ export const autoscalingOptions = {
     .meta({ value: 'N', description: 'add nodes when each has more operations a second than this' }),
   autoscaleLatency: time.optional().meta({
     value: 'TIME',
-    description: 'add nodes when 1 of 100 reads takes longer than this',
+    description: 'add nodes when the 99th percentile of read latency exceeds this',
   }),
   autoscaleOutAfter: longTime.optional().meta({
     value: 'TIME',
-    description: 'add nodes after too much load for this time; if not given: `60s`, or longer with big data',
+    description: 'add nodes once overload has lasted this long; if not given: `60s`, or longer with big data',
   }),
   autoscaleInAfter: longTime.optional().meta({
     value: 'TIME',
     description:
-      'remove a node after fewer were enough for this time, and keep no floor; if not given: `5m`, or longer with big data',
+      'remove a node once fewer have sufficed this long, ignoring recent peaks; if not given: `5m`, or longer with big data',
   }),
 };

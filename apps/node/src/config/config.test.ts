@@ -258,7 +258,7 @@ describe('readConfig', () => {
     expect(faultsOf(['--topology', topology, '--node', 'node-9', '--listen', 'x'])).toEqual([
       '--data (KV_DATA) is required',
       '--listen (KV_LISTEN) must have the form host:port or [host]:port, got "x"',
-      '--node (KV_NODE) names no node of the topology: there is node-1',
+      '--node (KV_NODE) names no node of the topology: choose one of node-1',
     ]);
   });
 
@@ -286,7 +286,7 @@ describe('readConfig', () => {
   it('accepts --join instead of --topology and --node, but not together with --topology', () => {
     expect(readConfig(['--join', '127.0.0.1:7400', '--data', 'd4'], {})).toMatchObject({ join: '127.0.0.1:7400' });
     const both = ['--join', '127.0.0.1:7400', '--data', 'd4', '--topology', topology];
-    expect(faultsOf(both)).toEqual(['--join (KV_JOIN) goes without a topology']);
+    expect(faultsOf(both)).toEqual(['--join (KV_JOIN) cannot be combined with --topology']);
     expect(faultsOf([...needed, '--address', '127.0.0.1:7400', '--rack', 'a', '--data-centre', 'b'])).toEqual([
       '--rack (KV_RACK) goes with --join',
       '--data-centre (KV_DATA_CENTRE) goes with --join',

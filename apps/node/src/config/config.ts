@@ -23,7 +23,7 @@ const mebibyte = 1024 * 1024;
 const yes = z.union([z.boolean(), z.stringbool()], { error: 'must be true or false' });
 const text = z.string({ error: 'is required' }).min(1, { error: 'must not be empty', abort: true });
 const list = z
-  .union([z.array(z.string()), z.string().transform((all) => all.split(','))], { error: 'must be a list of texts' })
+  .union([z.array(z.string()), z.string().transform((all) => all.split(','))], { error: 'must be a list of strings' })
   .transform((items) => items.map((item) => item.trim()).filter((item) => item !== ''));
 const ranges = z.array(z.string().refine(isAddressRange, { error: addressRangeForm }));
 
@@ -96,10 +96,10 @@ const options = z.strictObject({
     }),
   replace: text.optional().meta({
     value: 'NAME',
-    description: 'with --join: take the place and the name of this node, which is down for good',
+    description: 'with --join: replace this permanently lost node, and take its name',
   }),
   acceptDataLoss: yes.optional().meta({
-    description: 'with --replace: do it even if acknowledged writes may be lost',
+    description: 'with --replace: proceed even if acknowledged writes may be lost',
   }),
   node: text.optional().meta({
     value: 'NAME',
@@ -122,7 +122,7 @@ const options = z.strictObject({
       value: 'HOST:PORT',
       description:
         "where to listen, if it differs from the node's address; " +
-        'if not given, a node that joins takes the first free port behind that of `--join`',
+        'if not given, a node that joins takes the first free port above that of `--join`',
     }),
   ...redisOptions,
   allowAddress: list.pipe(ranges).default([]).meta({
@@ -133,7 +133,7 @@ const options = z.strictObject({
     value: 'FILE',
     description: 'certificate of this node, as PEM: the node then speaks TLS only, and may listen on any address',
   }),
-  tlsKey: text.optional().meta({ value: 'FILE', description: 'its private key, as PEM' }),
+  tlsKey: text.optional().meta({ value: 'FILE', description: "the certificate's private key, as PEM" }),
   tlsCa: text.optional().meta({
     value: 'FILE',
     description: 'certificates of the authorities that sign for this cluster, as PEM',
@@ -179,7 +179,7 @@ const options = z.strictObject({
     .optional()
     .meta({
       value: 'N',
-      description: 'the most connections of one address; if not given: half of all, and no limit for loopback',
+      description: 'maximum connections per client address; if not given: half of all, and no limit for loopback',
     }),
   drain: text
     .transform(parseDuration)
@@ -188,7 +188,7 @@ const options = z.strictObject({
     .meta({
       value: 'TIME',
       description:
-        'after `SIGTERM`, serve for this time while `/readyz` says no, so that load balancers go elsewhere; a node that has left answers 503 for this time',
+        'after `SIGTERM`, serve for this time while `/readyz` fails, so that load balancers switch away; a node that has left answers 503 for this time',
     }),
   healAfter: text
     .transform(readHealAfter)
@@ -217,7 +217,9 @@ const options = z.strictObject({
   hangDiskFile: text
     .optional()
     .meta({ value: 'FILE', description: 'for drills: while this file exists, the node acts as if its disk hung' }),
-  logFile: text.optional().meta({ value: 'FILE', description: 'append the log there instead of to standard output' }),
+  logFile: text
+    .optional()
+    .meta({ value: 'FILE', description: 'append the log to this file instead of standard output' }),
   logLevel: z
     .string()
     .toLowerCase()
@@ -237,13 +239,13 @@ function given(
 export const configSchema: typeof options = options
   .refine((given) => otherMembers(given).length === 0, {
     path: ['node'],
-    error: ({ input }) => `names no node of the topology: there is ${otherMembers(input as object).join(', ')}`,
+    error: ({ input }) => `names no node of the topology: choose one of ${otherMembers(input as object).join(', ')}`,
     when: ({ value }) => typeof value === 'object',
   })
   .refine(({ topology, join }) => topology !== undefined || join !== undefined, given('topology', 'is required'))
   .refine(
     ({ topology, join }) => topology === undefined || join === undefined,
-    given('join', 'goes without a topology'),
+    given('join', 'cannot be combined with --topology'),
   )
   .refine(({ node, join }) => node !== undefined || join !== undefined, given('node', 'is required'))
   .refine(({ rack, join }) => rack === undefined || join !== undefined, given('rack', 'goes with --join'))
@@ -262,7 +264,7 @@ export type Config = z.output<typeof configSchema> & { memoryBudget: number };
 /** Command-line options that are not part of the configuration. */
 const commandOptions = {
   config: { value: 'FILE', description: 'read options from a JSON or YAML file as well' },
-  help: { value: undefined, description: 'print this and exit' },
+  help: { value: undefined, description: 'print this help and exit' },
 } as const;
 
 export class ConfigError extends Error {

@@ -47,14 +47,14 @@ export const memoryOptions: MemoryOptions = {
     .meta({
       value: 'MIB',
       description:
-        'most memory for watches and event streams, in MiB; if not given: a quarter of the memory, at most 1024',
+        'maximum memory for watches and event streams, in MiB; if not given: a quarter of the memory, at most 1024',
     }),
   nodesOnMachine: z.coerce
     .number({ error: 'must be a number' })
     .int('must be a whole number')
     .min(1, 'must be at least 1')
     .optional()
-    .meta({ value: 'N', description: 'so many nodes share the memory of this machine or container; if not given: 1' }),
+    .meta({ value: 'N', description: 'how many nodes share the memory of this machine or container; if not given: 1' }),
 };
 
 /** Budgets are in MiB. */

@@ -17,9 +17,9 @@ export const redisOptions: RedisOptions = {
     .optional()
     .meta({ value: 'HOST:PORT', description: 'also serve Redis clients on this address' }),
   redisDatabases: z
-    .string({ error: 'must be a text such as 1=cache,2=sessions' })
+    .string({ error: 'must be a string such as 1=cache,2=sessions' })
     .refine((text) => pairsOf(text).every(isPair) && readPairs(text).size === pairsOf(text).length, {
-      error: 'must give each number from 0 to 9999 one valid keyspace name at most, such as 1=cache,2=sessions',
+      error: 'must map numbers from 0 to 9999, each only once, to valid keyspace names, such as 1=cache,2=sessions',
     })
     .optional()
     .meta({

@@ -57,6 +57,8 @@ it('certify makes a client certificate with a name, no hosts, and the given vali
 
 it('certify rejects a client name that is empty, too long, or has a colon or a space', async () => {
   for (const name of ['', 'a:b', 'a b', `${'a'.repeat(65)}`]) {
-    await expect(certify(authority, { type: 'client', clusterId, name })).rejects.toThrow(/a client has a name/);
+    await expect(certify(authority, { type: 'client', clusterId, name })).rejects.toThrow(
+      /the name of a client must have/,
+    );
   }
 });

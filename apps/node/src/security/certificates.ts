@@ -73,7 +73,9 @@ export async function certify(
   validity = validFor(certificateDays),
 ): Promise<Credential> {
   if (holder?.type === 'client' && !clientNamePattern.test(holder.name)) {
-    throw new RangeError(`a client has a name of at most 64 letters, digits, ".", "_" and "-", got ${holder.name}`);
+    throw new RangeError(
+      `the name of a client must have at most 64 letters, digits, ".", "_" and "-", got ${holder.name}`,
+    );
   }
   const issuer = new X509Certificate(authority.certificate);
   const keys = await generateKeys();

@@ -57,7 +57,7 @@ export async function readCredentials(files: CredentialFiles, owner: Owner): Pro
     throw new StartError('KEY_MISMATCH', `${files.key} is not the private key of ${named}`);
   }
   if (Date.parse(certificate.validFrom) > now) {
-    const reason = `${named} is valid from ${certificate.validFrom} on: look at the clock of this machine`;
+    const reason = `${named} is valid from ${certificate.validFrom} on: check the clock of this machine`;
     throw new StartError('CERTIFICATE_NOT_YET_VALID', reason);
   }
   if (Date.parse(certificate.validTo) < now) {
@@ -74,7 +74,7 @@ export async function readCredentials(files: CredentialFiles, owner: Owner): Pro
   const expiresAt = new Date(Math.min(expires, Date.parse(certificate.validTo)));
   const usages = certificate.keyUsage as readonly string[] | undefined;
   if (usages !== undefined && ![serverUsage, clientUsage].every((usage) => usages.includes(usage))) {
-    const reason = `${named} must be for servers and for clients (serverAuth and clientAuth): nodes are both`;
+    const reason = `${named} must be valid for servers and for clients (serverAuth and clientAuth): nodes are both`;
     throw new StartError('CERTIFICATE_UNFIT', reason);
   }
   if (!isOfMember(certificate, owner, owner.address)) {
@@ -158,7 +158,7 @@ function pathsToRoots(
 function authorityExpiry(paths: readonly (readonly X509Certificate[])[], file: string, now: number): number {
   const begun = paths.filter((path) => path.every(({ validFrom }) => Date.parse(validFrom) <= now));
   if (begun.length === 0) {
-    const reason = `the authority in ${file} is not valid yet: look at the clock of this machine`;
+    const reason = `the authority in ${file} is not valid yet: check the clock of this machine`;
     throw new StartError('CERTIFICATE_NOT_YET_VALID', reason);
   }
   const expires = Math.max(...begun.map((path) => Math.min(...path.map(({ validTo }) => Date.parse(validTo)))));

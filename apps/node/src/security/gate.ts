@@ -139,14 +139,14 @@ export class Gate implements ServerTls {
     if (access === undefined) throw new Problem('NOT_READY', 'this node is starting');
     const id = idOfToken(token);
     if (id === undefined) {
-      const detail = 'this is no token: one begins with kv_, and is sent as Authorization: Bearer kv_…';
+      const detail = 'the token must begin with kv_, and be sent as Authorization: Bearer kv_…';
       throw this.#refuse(socket, 'unknown-token', detail);
     }
     const entry = access.find(id);
     if (entry !== undefined && isTokenOf(token, entry)) {
       return { token: id, tokenName: entry.name, address: (socket as TLSSocket).remoteAddress };
     }
-    const detail = `token ${id} is not valid: it was revoked, has expired, or is that of another cluster`;
+    const detail = `token ${id} is not valid: it was revoked, has expired, or belongs to another cluster`;
     throw this.#refuse(socket, 'unknown-token', detail, { token: id });
   }
 
@@ -158,7 +158,9 @@ export class Gate implements ServerTls {
     const certificate = this.#certificateOf(socket);
     const holder = describeHolder(certificate);
     if (!this.#isOfCluster(certificate)) {
-      throw this.#refuse(socket, 'other-cluster', `the certificate is not one of cluster ${clusterId}`, { holder });
+      throw this.#refuse(socket, 'other-cluster', `the certificate does not belong to cluster ${clusterId}`, {
+        holder,
+      });
     }
     const caller = { certificate: holder, address: (socket as TLSSocket).remoteAddress };
     if (member === undefined) {

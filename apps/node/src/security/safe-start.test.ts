@@ -86,7 +86,7 @@ describe('checkSafety refuses a start', () => {
     ['with a key that everybody can read', exposed, 'KEY_EXPOSED', /chmod o-r/],
     ['with the key of another certificate', { ...tls(), tlsKey: otherKey }, 'KEY_MISMATCH', /is not the private key/],
     ['with an old certificate', unfit.old, 'CERTIFICATE_EXPIRED', /make a new one/],
-    ['before its certificate is valid', unfit.early, 'CERTIFICATE_NOT_YET_VALID', /look at the clock/],
+    ['before its certificate is valid', unfit.early, 'CERTIFICATE_NOT_YET_VALID', /check the clock/],
     ['with an expired authority', unfit.oldAuthority, 'CERTIFICATE_EXPIRED', /authority above .* expired on/],
     ['with an expired root', unfit.oldRoot, 'CERTIFICATE_EXPIRED', /authority above .* expired on/],
     ['before its authority is valid', unfit.earlyAuthority, 'CERTIFICATE_NOT_YET_VALID', /authority in/],

@@ -40,7 +40,7 @@ export function filesOf({ tlsCertificate, tlsKey, tlsCa, insecure }: SafetyOptio
     throw new StartError('TLS_INCOMPLETE', `TLS also needs ${names}`);
   }
   if (insecure === true) {
-    const reason = 'a node with a certificate is never insecure: leave out --insecure, or the options of TLS';
+    const reason = '--insecure must not be combined with a certificate: leave out --insecure, or the TLS options';
     throw new StartError('TLS_AND_INSECURE', reason);
   }
   return { certificate: tlsCertificate, key: tlsKey, ca: tlsCa };

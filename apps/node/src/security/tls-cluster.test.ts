@@ -69,7 +69,7 @@ describe('a cluster with certificates', () => {
       ['no certificate', { ca }, /show a certificate/],
       ['of another authority', { ...(await stranger.client()), ca }, /UNABLE_TO_VERIFY_LEAF_SIGNATURE/],
       ['expired', await certificates.client(undefined, validFor(-0.5)), /CERT_HAS_EXPIRED/],
-      ['of another cluster', await certificates.client(otherCluster), /not one of cluster 1111/],
+      ['of another cluster', await certificates.client(otherCluster), /does not belong to cluster 1111/],
     ];
     for (const [why, tls, reason] of refused) {
       const answer = await ask('/v1/keyspaces/default/keys/a', tls, { method: 'PUT', body: why });

@@ -32,7 +32,7 @@ export function listDataCentres(counts: NodesByCentre): string[] {
     'a data centre needs at least one node, and a name of letters, digits, "-" and "_" that begins with a letter';
   throw new LocalClusterError(
     'INVALID_OPTION',
-    `${names}; all have at most ${to} nodes, got ${JSON.stringify(counts)}`,
+    `${names}; the total must not exceed ${to} nodes, got ${JSON.stringify(counts)}`,
   );
 }
 

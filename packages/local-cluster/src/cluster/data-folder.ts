@@ -126,7 +126,7 @@ export class DataFolder {
     if (holder === undefined) return cause;
     const serving = holder.address === undefined ? 'call await kv.serve() in it' : `use it at kv://${holder.address}`;
     const found = `${this.path} is in use by an application (process ${holder.pid}), with openKv`;
-    return new LocalClusterError('DATA_IN_USE', `${found}: stop that, or ${serving}`, { cause });
+    return new LocalClusterError('DATA_IN_USE', `${found}: stop the application, or ${serving}`, { cause });
   }
 
   /** Ends the message of a refusal with the command that starts a cluster in another folder. */

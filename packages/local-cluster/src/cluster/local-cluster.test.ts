@@ -322,7 +322,7 @@ describe('a start that is refused leaves nothing running', () => {
     await expect(start({ data: join(file, 'below') })).rejects.toMatchObject({
       code: 'DATA_UNWRITABLE',
       message: expect.stringMatching(
-        new RegExp(`cannot make the directory ${file}: something that is no directory has that name .*: npm start -- `),
+        new RegExp(`cannot make the directory ${file}: a file with that name exists .*: npm start -- `),
       ) as unknown,
     });
     expect(readFileSync(file, 'utf8')).toBe('');

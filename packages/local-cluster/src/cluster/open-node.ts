@@ -113,7 +113,7 @@ async function freeAddress(
     const address = `127.0.0.1:${port}`;
     if (!taken.has(address) && (await isFree(port))) return address;
   }
-  throw new LocalClusterError('PORT_TAKEN', `no port behind those of the other nodes is free: stop other programs`);
+  throw new LocalClusterError('PORT_TAKEN', `no port above those of the other nodes is free: stop other programs`);
 }
 
 function portOf(address: string): number {

@@ -347,7 +347,7 @@ describe('npm run node', () => {
     cluster.terminal.interrupt();
     expect(await cluster.code).toBe(0);
     expect(cluster.terminal.lines.join('\n')).toMatch(
-      new RegExp(`^node-2 goes on at 127.0.0.1:\\d+, for it was started elsewhere: process ${pid}$`, 'm'),
+      new RegExp(`^node-2 keeps running at 127.0.0.1:\\d+, because it was started separately: process ${pid}$`, 'm'),
     );
     expect(isAlive(pid)).toBe(true);
     terminal.interrupt();

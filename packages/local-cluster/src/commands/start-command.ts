@@ -173,7 +173,7 @@ async function stop(cluster: LocalCluster, terminal: Terminal): Promise<void> {
   const asked = cluster.nodes.filter(({ running }) => running);
   for (const { name, address, running, runningPid } of cluster.nodes) {
     if (running || runningPid === undefined) continue;
-    terminal.line(`${name} goes on at ${address}, for it was started elsewhere: process ${runningPid}`);
+    terminal.line(`${name} keeps running at ${address}, because it was started separately: process ${runningPid}`);
   }
   terminal.line('stopping the nodes');
   await cluster.stop();

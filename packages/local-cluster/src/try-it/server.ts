@@ -48,7 +48,7 @@ export class TryItServer {
     }
     const { origin = '', host = '' } = incoming.headers;
     if (!this.#pages.has(origin) || `http://${host}` !== this.origin) {
-      return refuse(outgoing, 403, 'ORIGIN_REFUSED', 'only the dashboard of this cluster may ask');
+      return refuse(outgoing, 403, 'ORIGIN_REFUSED', 'only the dashboard of this cluster may send this request');
     }
     outgoing.setHeader('access-control-allow-origin', origin).setHeader('access-control-expose-headers', '*');
     try {

@@ -138,7 +138,7 @@ it.each([
   [['create', 'web', '--allow', 'get */'], '--allow must have a prefix after the slash'],
   [['create', 'web', '--metrics', '--ttl', '3600'], '--ttl must have a unit'],
   [['rotate', 'abcdefgh', '--overlap', '3600'], '--overlap must have a unit'],
-  [['create', 'a b', '--admin'], 'name has 1 to 64 letters'],
+  [['create', 'a b', '--admin'], 'name must have 1 to 64 letters'],
   [['delete', 'x'], 'there is no command token delete'],
   [['list', '--ca', '/nowhere'], 'name the directory that kv init wrote'],
 ])('%j says what to write', async (args, message) => {

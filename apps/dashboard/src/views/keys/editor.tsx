@@ -45,7 +45,8 @@ export function Editor({ value, rule, route, onSave, onClose }: Props): VNode {
   };
   const load = async (file: File | undefined): Promise<void> => {
     if (file === undefined) return;
-    if (file.size > 2 ** 20) throw new Error(`a value has at most 1 MiB, and this file has ${formatBytes(file.size)}`);
+    if (file.size > 2 ** 20)
+      throw new Error(`a value must not exceed 1 MiB, but this file has ${formatBytes(file.size)}`);
     const content = new Uint8Array(await file.arrayBuffer());
     setBytes(content);
     setLoaded(content);

@@ -134,7 +134,7 @@ function Rows({ page: { keys }, prefix, number, route }: RowsProps): VNode {
   if (keys.length === 0 && number > 0) return <Empty icon="keys" title="There are no more keys" />;
   if (keys.length === 0) {
     return (
-      <Empty icon="keys" title={prefix === '' ? 'This keyspace is empty' : 'No key begins with this'}>
+      <Empty icon="keys" title={prefix === '' ? 'This keyspace is empty' : 'No key has this prefix'}>
         Type a key above and press Enter to write it, or use <code>kv put</code>.
       </Empty>
     );

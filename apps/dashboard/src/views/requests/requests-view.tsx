@@ -180,10 +180,10 @@ function SlowRequests({ activity, opened, onOpen }: SlowProps): VNode {
 function Causes({ request }: { readonly request: SlowRequest }): VNode {
   const { waitMs, bytes, slowestReplica, deletedKeys, receipt } = request;
   const facts = {
-    'Wait before its start': orDash(waitMs, formatLatency),
+    'Wait before the start': orDash(waitMs, formatLatency),
     ...(slowestReplica && { 'Waited for': `${slowestReplica.name}, ${formatLatency(slowestReplica.latencyMs)}` }),
     Size: orDash(bytes, formatBytes),
-    ...(deletedKeys !== undefined && { 'Deleted keys passed': formatCount(deletedKeys) }),
+    ...(deletedKeys !== undefined && { 'Deleted keys skipped': formatCount(deletedKeys) }),
   };
   return (
     <div class="stack">

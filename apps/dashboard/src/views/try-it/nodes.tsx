@@ -144,7 +144,7 @@ function Node({
         {isDiskHung ? <strong>its disk hangs</strong> : load}
       </p>
       {isGateway ? (
-        <p class="muted">It must stay: this page reaches no other node.</p>
+        <p class="muted">This node must keep running: the page reaches no other node.</p>
       ) : (
         <div class="row">
           {state === 'running' ? button('kill', 'Kill', 'danger') : button('start', 'Start', 'primary')}

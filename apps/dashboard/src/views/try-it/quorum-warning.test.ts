@@ -24,13 +24,13 @@ it.each([
   ['hung', 'resume the disk of node-2'],
 ] as const)('a node that is %s makes the next fault cost the quorum', (condition, remedy) => {
   expect(warningFor(3, 'running', condition, 'running')).toBe(
-    `warning: The next fault costs the quorum. A quorum is 2 of 3 replicas. First ${remedy}.`,
+    `warning: One more fault will break the quorum. A quorum is 2 of 3 replicas. First ${remedy}.`,
   );
 });
 
 it('two replicas survive no fault', () => {
   expect(warningFor(2, 'running', 'running')).toBe(
-    'warning: The next fault costs the quorum. A quorum is 2 of 2 replicas.',
+    'warning: One more fault will break the quorum. A quorum is 2 of 2 replicas.',
   );
 });
 
@@ -41,6 +41,6 @@ it('a lost quorum names every remedy', () => {
 });
 
 it('with more nodes than replicas, only some keys are at risk', () => {
-  expect(warningFor(3, 'running', 'stopped', 'running', 'running')).toContain('can cost some keys their quorum');
+  expect(warningFor(3, 'running', 'stopped', 'running', 'running')).toContain('can break the quorum of some keys');
   expect(warningFor(3, 'running', 'stopped', 'hung', 'running')).toContain('bad: Some keys may have lost');
 });

@@ -36,8 +36,8 @@ function warningIn(members: readonly TryItNode[], replicas: number): QuorumWarni
   const isEveryKey = members.length <= replicas;
   if (spare === 0) {
     const headline = isEveryKey
-      ? 'The next fault costs the quorum.'
-      : 'The next fault can cost some keys their quorum.';
+      ? 'One more fault will break the quorum.'
+      : 'One more fault can break the quorum of some keys.';
     return { tone: 'warning', headline, advice };
   }
   const headline = isEveryKey ? 'The quorum is lost, so requests fail.' : 'Some keys may have lost their quorum.';

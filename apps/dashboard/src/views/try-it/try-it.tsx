@@ -106,7 +106,7 @@ function Load({ load, press, hasCentres }: LoadProps): VNode {
             One client sends about 200 reads and writes a second to the keyspace{' '}
             {succeeded > 0 ? <a href={linkTo({ view: 'keys', keyspace })}>{keyspace}</a> : keyspace}.{' '}
             {hasCentres ? (
-              'Each data centre has replicas of it. Kill one: requests go on in the other, and the writes wait for its return.'
+              'Each data centre has replicas of this keyspace. Kill one data centre: requests go on in the other, and the writes wait for its return.'
             ) : (
               <>
                 Kill one node or hang its disk: requests go on, and hints wait for the node's return. In a cluster that

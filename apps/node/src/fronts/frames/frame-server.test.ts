@@ -315,7 +315,7 @@ describe('a misbehaving caller of FrameServer', () => {
     // Queued answers may be in transit, so the client gets extra time for them.
     expect(performance.now() - startedAt).toBeGreaterThan(2 * unreadTimeoutMs);
     clearInterval(trickle);
-    expect(new Set(lost)).toEqual(new Set([`it read no answer for ${unreadTimeoutMs} ms`]));
+    expect(new Set(lost)).toEqual(new Set([`the client read no answer for ${unreadTimeoutMs} ms`]));
     expect([frames.connections, frames.requests, ...closings]).toEqual([1, 0, 'unread', 'unread']);
     idle.socket.destroy();
   });

@@ -165,7 +165,7 @@ export class FrameServer {
       const allowedChecks = maxStalledChecks * (1 + connection.queuedBytes / bytesPerTimeout);
       if (connection.checkProgress() < allowedChecks) continue;
       this.#limiter.countClosing('unread');
-      connection.destroy(new Error(`it read no answer for ${timeoutMs} ms`));
+      connection.destroy(new Error(`the client read no answer for ${timeoutMs} ms`));
     }
   }
 

@@ -54,7 +54,7 @@ export class WebSocketFront {
     if (verdict instanceof Problem) return frames.turnAway(stream, verdict);
     // Match the whole path. Otherwise a client could get full access through a proxy that allows only some paths.
     if (incoming.url?.split('?')[0] !== webSocketPath) {
-      const detail = `a node takes WebSockets at ${webSocketPath}: a proxy must remove its prefix from the path`;
+      const detail = `a node accepts WebSockets only at ${webSocketPath}: a proxy must remove its prefix from the path`;
       return frames.turnAway(stream, new Problem('NOT_FOUND', detail));
     }
     frames.take(socket, stream, (hello) => checkHello(hello, verdict === 'needs-token'));
@@ -74,6 +74,6 @@ async function loadServer(): Promise<WebSocketServer> {
   const limits = { maxPayload: maxWebSocketMessageBytes, maxFragments };
   const options = { noServer: true, clientTracking: false, autoPong: false, ...limits };
   return new WebSocketServer(options).on('wsClientError', ({ message }, socket) =>
-    writeProblem(socket, new Problem('INVALID_TARGET', `this is no handshake of a WebSocket: ${message}`)),
+    writeProblem(socket, new Problem('INVALID_TARGET', `invalid WebSocket handshake: ${message}`)),
   );
 }

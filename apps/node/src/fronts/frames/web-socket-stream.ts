@@ -24,8 +24,8 @@ export class WebSocketStream extends Duplex {
     webSocket.on('ping', (data) => isReading() && webSocket.pong(data));
     webSocket.on('message', (data, isBinary) => {
       if (!isBinary) {
-        webSocket.close(unsupportedData, 'frames travel in binary messages');
-        this.destroy(new Error('it sent a message of text'));
+        webSocket.close(unsupportedData, 'frames must be sent as binary messages');
+        this.destroy(new Error('the client sent a text message'));
       } else if (!this.push(data)) webSocket.pause();
     });
     webSocket.on('error', (error) => this.destroy(error));

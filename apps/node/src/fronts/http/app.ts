@@ -198,5 +198,5 @@ function withoutRoute(app: HttpApp, method: string, path: string): Response {
   }
   const allow = [...allowed.flatMap((other) => (other === 'GET' ? ['GET', 'HEAD'] : [other])), 'OPTIONS'].join(', ');
   if (method === 'OPTIONS') return new Response(null, { status: 204, headers: { allow } });
-  return new Problem('METHOD_NOT_ALLOWED', `this path takes ${allow}`, { headers: { allow } }).toResponse();
+  return new Problem('METHOD_NOT_ALLOWED', `the method must be one of ${allow}`, { headers: { allow } }).toResponse();
 }

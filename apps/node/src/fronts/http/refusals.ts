@@ -12,19 +12,19 @@ export const maxHeaders = 128;
 /** Returns the reason to refuse a parsed request, or undefined. */
 export function refusalOf({ headers, rawHeaders, httpVersion }: IncomingMessage): Problem | undefined {
   if (rawHeaders.length > 2 * maxHeaders) {
-    return new Problem('HEADER_TOO_LARGE', `a request has at most ${maxHeaders} headers`);
+    return new Problem('HEADER_TOO_LARGE', `a request must have at most ${maxHeaders} headers`);
   }
   if (headers.host === undefined && httpVersion === '1.1') {
-    return new Problem('INVALID_TARGET', 'a request of HTTP/1.1 has a Host header');
+    return new Problem('INVALID_TARGET', 'an HTTP/1.1 request must have a Host header');
   }
   if (headers.expect === undefined || /\b100-continue\b/i.test(headers.expect)) return undefined;
-  return new Problem('EXPECTATION_FAILED', 'a request can expect 100-continue, and nothing else');
+  return new Problem('EXPECTATION_FAILED', 'the Expect header must be 100-continue');
 }
 
 /** The listener for the `connect` event. A node is not a proxy. */
 export function refuseTunnel(_incoming: IncomingMessage, socket: Duplex): void {
   socket.on('error', () => undefined);
-  writeProblem(socket, new Problem('METHOD_NOT_ALLOWED', 'a node opens no connections for others'));
+  writeProblem(socket, new Problem('METHOD_NOT_ALLOWED', 'CONNECT is not supported: a node is not a proxy'));
 }
 
 /** The listener for the `clientError` event: the bytes are not a valid request. */
@@ -36,13 +36,10 @@ export function refuseUnreadable(error: NodeJS.ErrnoException, socket: Duplex): 
 function problemOf(code: string | undefined): Problem {
   switch (code) {
     case 'HPE_HEADER_OVERFLOW':
-      return new Problem('HEADER_TOO_LARGE', 'the request line and headers have at most 64 KiB');
+      return new Problem('HEADER_TOO_LARGE', 'the request line and headers must not exceed 64 KiB');
     case 'ERR_HTTP_REQUEST_TIMEOUT':
-      return new Problem(
-        'REQUEST_TIMEOUT',
-        'headers arrive within 10 s and the whole request within 30 s, or not at all',
-      );
+      return new Problem('REQUEST_TIMEOUT', 'the headers must arrive within 10 s, and the whole request within 30 s');
     default:
-      return new Problem('INVALID_TARGET', 'this is not a request of HTTP/1.1');
+      return new Problem('INVALID_TARGET', 'the request is not valid HTTP/1.1');
   }
 }

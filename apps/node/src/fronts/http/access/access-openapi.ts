@@ -15,13 +15,13 @@ const grantSchema = z.strictObject({
     .string()
     .regex(/^[a-z0-9][a-z0-9._-]{0,63}$/)
     .optional()
-    .meta({ description: 'Its name. Default: every keyspace.' }),
+    .meta({ description: 'The name of the keyspace. Default: every keyspace.' }),
   prefix: z.string().optional().meta({ description: 'The prefix of the keys. Default: every key.' }),
   encoding: z.literal('base64url').optional().meta({ description: 'The encoding of a prefix that is not UTF-8.' }),
 });
 
 const rights = {
-  name: z.string().regex(clientNamePattern, 'has 1 to 64 letters, digits, dots, - and _'),
+  name: z.string().regex(clientNamePattern, 'must have 1 to 64 letters, digits, dots, - and _'),
   admin: z.boolean().default(false).meta({ description: 'May do everything.' }),
   metrics: z.boolean().default(false).meta({ description: 'May read the status and the metrics.' }),
   allow: z.array(grantSchema).max(32).default([]),
@@ -29,15 +29,17 @@ const rights = {
 
 export const creationSchema = z.strictObject({
   ...rights,
-  ttl: duration.optional().meta({ description: 'How long it is valid, such as 90d. Default: until it is revoked.' }),
+  ttl: duration
+    .optional()
+    .meta({ description: 'How long the token is valid, such as 90d. Default: until it is revoked.' }),
 });
 
 export const rotationSchema = z.strictObject({
-  overlap: duration.default('1h').meta({ description: 'How long the token before is still valid.' }),
+  overlap: duration.default('1h').meta({ description: 'How long the old token stays valid.' }),
 });
 
 const tokenSchema = z.object({
-  id: z.string().meta({ description: 'Part of the token, and what the log calls it.' }),
+  id: z.string().meta({ description: 'The public part of the token, which identifies the token in the log.' }),
   ...rights,
   created: z.iso.datetime(),
   expires: z.iso.datetime().optional(),
@@ -53,36 +55,36 @@ export type CallerView = z.output<typeof callerSchema>;
 const idParameter = { name: 'id', in: 'path', required: true, schema: { type: 'string' } } as const;
 
 export const describeList: DescribeRouteOptions = {
-  summary: 'The tokens that are valid',
+  summary: 'List the valid tokens',
   operationId: 'listTokens',
   tags: ['access'],
   responses: { 200: jsonAnswer('The tokens and their permissions.', z.object({ tokens: z.array(tokenSchema) })) },
 };
 
 export const describeWhoami: DescribeRouteOptions = {
-  summary: 'What the caller may do',
+  summary: 'Get the permissions of the caller',
   operationId: 'whoami',
   tags: ['access'],
   responses: { 200: jsonAnswer('The caller and its permissions.', callerSchema), ...problemResponses([400]) },
 };
 
 export const describeCreate: DescribeRouteOptions = {
-  summary: 'Make a token',
+  summary: 'Create a token',
   operationId: 'createToken',
   tags: ['access'],
   parameters: [timeoutParameter],
   requestBody: bodyOf(creationSchema),
-  responses: { 201: jsonAnswer('It is valid.', newTokenSchema), ...problemResponses([400, 409, 413, 503, 504]) },
+  responses: { 201: jsonAnswer('The new token.', newTokenSchema), ...problemResponses([400, 409, 413, 503, 504]) },
 };
 
 export const describeRotate: DescribeRouteOptions = {
   summary: 'Replace a token',
-  description: 'Another one gets the same permissions. The one before is still valid for a while.',
+  description: 'Creates a token with the same permissions. The old token stays valid for the time of `overlap`.',
   operationId: 'rotateToken',
   tags: ['access'],
   parameters: [idParameter, timeoutParameter],
   requestBody: bodyOf(rotationSchema),
-  responses: { 201: jsonAnswer('It is valid.', newTokenSchema), ...problemResponses([400, 404, 409, 413, 503, 504]) },
+  responses: { 201: jsonAnswer('The new token.', newTokenSchema), ...problemResponses([400, 404, 409, 413, 503, 504]) },
 };
 
 export const describeRevoke: DescribeRouteOptions = {
@@ -91,8 +93,10 @@ export const describeRevoke: DescribeRouteOptions = {
   tags: ['access'],
   parameters: [idParameter, timeoutParameter],
   responses: {
-    204: { description: 'No node takes it any more.' },
-    202: { description: 'It is revoked. The nodes that `KV-Behind` names take it until they hear of that.' },
+    204: { description: 'No node accepts the token any more.' },
+    202: {
+      description: 'The token is revoked, but the nodes in `KV-Behind` accept it until they learn of the revocation.',
+    },
     ...problemResponses([400, 404, 503, 504]),
   },
 };

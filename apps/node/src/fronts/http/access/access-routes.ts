@@ -42,7 +42,7 @@ export function addAccessRoutes(
     if (asked.kind !== 'revoke')
       addToAudit(incoming, { newToken: (asked.kind === 'create' ? asked.entry : asked.to).id });
     const result = await new Promise<TopologyChangeResult>((done) => access.control().change(asked, timeoutMs, done));
-    return behindHeader(requireDecided(result, member().topology, 'look at the tokens to find out'));
+    return behindHeader(requireDecided(result, member().topology, 'list the tokens to find out'));
   };
 
   /** A member that was cut off may not know the token yet. @throws Problem UNKNOWN_TOKEN */

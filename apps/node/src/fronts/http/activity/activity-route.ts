@@ -28,7 +28,7 @@ export function addActivityRoute(
   app.get(
     '/v1/cluster/activity',
     describeRoute({
-      summary: 'What all nodes have done in the last five seconds',
+      summary: 'Get the activity of all nodes in the last five seconds',
       operationId: 'getClusterActivity',
       tags: ['cluster'],
       parameters: [

@@ -29,7 +29,9 @@ const reportedMember = z.object({
   ...sums,
   refusedPerSecond,
   waitP99Ms,
-  keyspaces: z.array(traffic.extend({ name: z.string() })).meta({ description: 'Its eight busiest keyspaces.' }),
+  keyspaces: z
+    .array(traffic.extend({ name: z.string() }))
+    .meta({ description: 'The eight busiest keyspaces of the node.' }),
   storage: z.object({
     replicaReadsPerSecond: amount,
     replicaWritesPerSecond: amount,
@@ -39,9 +41,12 @@ const reportedMember = z.object({
     diskSyncsPerSecond: amount,
     diskWrittenBytesPerSecond: amount,
   }),
-  hints: z.object({ count: amount, bytes: amount }).meta({ description: 'The hints that it keeps for others.' }),
+  hints: z
+    .object({ count: amount, bytes: amount })
+    .meta({ description: 'The hints that the node keeps for other nodes.' }),
   catchingUp: z.object({ hints: amount, ranges: amount }).optional().meta({
-    description: 'Present while it catches up: the hints that wait for it, and the ranges that it has yet to compare.',
+    description:
+      'Present while the node catches up: the hints that wait for the node, and the ranges that it has yet to compare.',
   }),
   repairDebtMs: amount.optional(),
   process: z.object({ processorMs: amount, memoryBytes: amount, memoryLimitBytes: amount }).optional().meta({
@@ -51,8 +56,11 @@ const reportedMember = z.object({
 
 const missingMember = z.object({
   ...named,
-  state: z.enum(['down', 'silent']).meta({ description: 'It is believed down, or did not answer in time.' }),
-  release: z.int().optional().meta({ description: 'The release that a silent node named last: 10 for 0.10.0.' }),
+  state: z.enum(['down', 'silent']).meta({ description: 'The node is believed down, or did not answer in time.' }),
+  release: z
+    .int()
+    .optional()
+    .meta({ description: 'The last release that an unresponsive node reported: 10 for 0.10.0.' }),
 });
 
 const shownKey = {
@@ -64,15 +72,15 @@ const shownKey = {
 
 const slowRequest = z.object({
   ...shownKey,
-  atMs: described('When it ended, in milliseconds since 1970.'),
-  durationMs: described('From its arrival to its answer.'),
-  waitMs: described('The part of `durationMs` before it started.').optional(),
-  bytes: described('Bytes of the values that it read or wrote. For a scan they include the keys.').optional(),
+  atMs: described('When the request ended, in milliseconds since 1970.'),
+  durationMs: described('Time from the arrival of the request to its answer.'),
+  waitMs: described('The part of `durationMs` before the request started.').optional(),
+  bytes: described('Bytes of the values that the request read or wrote. For a scan they include the keys.').optional(),
   slowestReplica: z
     .object({ name: z.string(), latencyMs: amount })
     .optional()
-    .meta({ description: 'The replica that it waited for longest.' }),
-  deletedKeys: described('The deleted and expired keys that a scan passed.').optional(),
+    .meta({ description: 'The replica for which the request waited longest.' }),
+  deletedKeys: described('The deleted and expired keys that a scan skipped.').optional(),
   coordinator: z.string(),
   operation: z.enum(['read', 'write', 'scan']),
   outcome: z.string(),
@@ -80,7 +88,7 @@ const slowRequest = z.object({
 });
 
 export const activitySchema = z.object({
-  atMs: described('When the node asked the nodes, in milliseconds since 1970.'),
+  atMs: described('When the answering node collected the figures, in milliseconds since 1970.'),
   ...sums,
   refusedPerSecond,
   waitP99Ms,

@@ -35,11 +35,11 @@ const sampleSchema = z.object({
   diskReadsPerSecond: amount,
   diskSyncsPerSecond: amount,
   diskWrittenBytesPerSecond: amount,
-  hints: described('The sum of the most hints that each node kept in the period.'),
+  hints: described("The sum, over all nodes, of each node's peak number of hints in the period."),
 });
 
 export const historySchema = z.object({
-  atMs: described('When the node asked the nodes, in milliseconds since 1970.'),
+  atMs: described('When the answering node collected the figures, in milliseconds since 1970.'),
   stepMs: described('The length of a period.'),
   samples: z.array(sampleSchema).meta({ description: 'One for each period that has figures, the oldest first.' }),
   missing: z.array(z.string()).readonly().meta({ description: 'The nodes that are down, or did not answer in time.' }),
@@ -51,7 +51,7 @@ export function addHistoryRoute(app: Hono<{ Bindings: HttpBindings }>, { member 
   app.get(
     '/v1/cluster/history',
     describeRoute({
-      summary: 'What the nodes have done in the last five minutes or the last hour',
+      summary: 'Get the activity of the nodes in the last five minutes or the last hour',
       operationId: 'getClusterHistory',
       tags: ['cluster'],
       parameters: [
@@ -59,7 +59,7 @@ export function addHistoryRoute(app: Hono<{ Bindings: HttpBindings }>, { member 
           name: 'span',
           in: 'query',
           schema: { type: 'string', enum: ['5m', '1h'], default: '1h' },
-          description: 'How far it goes back.',
+          description: 'How far back the history goes.',
         },
         {
           name: 'member',

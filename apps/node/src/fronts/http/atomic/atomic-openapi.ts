@@ -24,7 +24,7 @@ function answer(description: string, properties: object): Responses {
 }
 
 export const describeAtomicChange: DescribeRouteOptions = {
-  summary: 'Change several keys, all or none',
+  summary: 'Change several keys atomically',
   description:
     `Checks and writes of up to ${maxAtomicKeys} keys, in a body of at most 1 MiB. A key can have one check and one write. ` +
     'If a check fails, nothing is changed, and the problem `CONDITION_FAILED` lists the `keys`.',
@@ -37,7 +37,7 @@ export const describeAtomicChange: DescribeRouteOptions = {
       in: 'header',
       schema: text,
       description:
-        'A new UUID of version 7. All requests with this key and the same operations make the change once. Other operations are another change.',
+        'A new UUID of version 7. Requests with the same UUID and the same operations make the change only once. Different operations count as a new change.',
     },
   ],
   requestBody: { required: true, ...bodyOf(atomicChangeSchema) },
@@ -67,7 +67,10 @@ export const describeAtomicRead: DescribeRouteOptions = {
           properties: {
             ...keyProperties,
             ...valueProperties,
-            version: { type: ['string', 'null'], description: 'For a check. `null` if the key has no value.' },
+            version: {
+              type: ['string', 'null'],
+              description: 'The version to pass to a check. `null` if the key has no value.',
+            },
           },
         },
       },

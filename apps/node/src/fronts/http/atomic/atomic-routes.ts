@@ -103,7 +103,7 @@ function partsOf(operations: readonly AtomicOperation[]): NamedPart[] {
       const found = `two ${isCheck ? 'checks' : 'writes'} of key ${quote(text)}`;
       throw new Problem(
         'INVALID_KEYS',
-        `an atomic change has at most one check and one write for each key, got ${found}`,
+        `an atomic change must have at most one check and one write for each key, got ${found}`,
       );
     }
     parts.set(name, {
@@ -136,7 +136,7 @@ function conditionOf(version: string | null): ChangeCondition {
     return version === null ? { type: 'absent' } : { type: 'version', version: parseVersion(version) };
   } catch (cause) {
     if (!(cause instanceof QuorumError)) throw cause;
-    const needed = 'a check has a version of the form <16 hex>-<32 hex>, or null for a key without a value';
+    const needed = 'the version of a check must have the form <16 hex>-<32 hex>, or be null for a key without a value';
     throw new Problem('INVALID_CONDITION', `${needed}, got ${quote(version ?? '')}`, { cause });
   }
 }

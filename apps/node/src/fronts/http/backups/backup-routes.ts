@@ -22,11 +22,13 @@ export interface BackupRoutesDependencies {
 }
 
 const momentSchema = z.object({
-  epoch: z.number().int().meta({ description: 'If all nodes have the same one, no replicas have moved meanwhile.' }),
-  partitions: z
+  epoch: z
     .number()
     .int()
-    .meta({ description: 'The number at the bootstrap. Storage keys keep it after a split.' }),
+    .meta({ description: 'The topology epoch. If all nodes report the same epoch, no replicas have moved meanwhile.' }),
+  partitions: z.number().int().meta({
+    description: 'The number of partitions at the bootstrap. Storage keys still use this number after a split.',
+  }),
   keyspaces: z.array(keyspaceSchema),
   nowMs: z.number().int().meta({ description: 'Nothing in the copy has a later timestamp.' }),
 });
@@ -46,19 +48,22 @@ const copySchema = z.object({
 });
 
 const verifyRequestSchema = z.strictObject({
-  skip: z.array(z.string()).optional().meta({ description: 'Files that need no check. The first request counts.' }),
+  skip: z
+    .array(z.string())
+    .optional()
+    .meta({ description: 'Files that need no check. Only the list in the first request is used.' }),
   bytesPerSecond: z
     .number()
     .int()
     .min(65_536)
     .optional()
-    .meta({ description: 'Lowers the rate, which is 256 MiB by default.' }),
+    .meta({ description: 'Lowers the read rate, which is 256 MiB per second by default.' }),
 });
 /** Enough for the names of 400,000 files. */
 const maxVerifyRequestBytes = 8 * 1024 * 1024;
 
 const verificationSchema = z.object({
-  done: z.boolean().meta({ description: 'False: ask again.' }),
+  done: z.boolean().meta({ description: 'False while the verification runs: repeat the request.' }),
   damage: z.array(z.string()).meta({ description: 'A sentence for each corrupted file.' }),
 });
 
@@ -97,7 +102,7 @@ const describeCoverage: DescribeRouteOptions = {
   ],
   responses: {
     200: jsonAnswer(
-      'Its nodes may lack writes of these keyspaces that they acknowledged.',
+      'The nodes of the data centre may lack acknowledged writes of these keyspaces.',
       z.object({ epoch: z.number().int(), uncovered: z.array(z.string()) }),
     ),
     ...problemResponses([400, 503]),
@@ -126,7 +131,7 @@ export const fileParameter = { name: 'file', in: 'path', required: true, schema:
 
 export const fileAnswer: Record<number, Answer> = {
   200: {
-    description: 'The file, and behind it the 32 bytes of its SHA-256.',
+    description: 'The file, followed by the 32 bytes of its SHA-256.',
     content: { 'application/octet-stream': { schema: { type: 'string', format: 'binary' } } },
   },
 };
@@ -152,15 +157,15 @@ export function addBackupRoutes(
   });
 
   const path = '/v1/backups/:id';
-  const describePrepare = describeBackup('prepareCopy', 'Reserves this node for a backup, before writes wait', {
-    204: { description: 'The node can fix the content of its copy at once.' },
+  const describePrepare = describeBackup('prepareCopy', 'Reserves this node for a backup, before writes are paused', {
+    204: { description: 'The node is ready to take its snapshot at once.' },
   });
   app.post(`${path}/prepare`, describeRoute(describePrepare), async (context) => {
     await copy.prepare(idOf(context.req.param('id')));
     return context.body(null, 204);
   });
 
-  const describeHold = describeBackup('holdWrites', 'Makes writes wait for up to two seconds', {
+  const describeHold = describeBackup('holdWrites', 'Pauses writes for up to two seconds', {
     204: { description: 'Writes wait.' },
   });
   app.put(path, describeRoute(describeHold), async (context) => {
@@ -222,13 +227,13 @@ export function addBackupRoutes(
     idOf(context.req.param('id'));
     const { parameters } = readParameters(context.env.incoming, ['momentMs']);
     await lastBackup.record(
-      wholeNumberOf(parameters.get('momentMs') ?? '', 'momentMs is a number of milliseconds since 1970'),
+      wholeNumberOf(parameters.get('momentMs') ?? '', 'momentMs must be a whole number of milliseconds since 1970'),
     );
     return context.body(null, 204);
   });
 
   const describeRemove = describeBackup('removeCopy', 'Removes the copy from this node', {
-    204: { description: 'It is gone.' },
+    204: { description: 'The copy is removed.' },
   });
   app.delete(path, describeRoute(describeRemove), async (context) => {
     copy.release(idOf(context.req.param('id')));
@@ -246,5 +251,5 @@ export function wholeNumberOf(text: string, meaning: string): number {
 /** @throws Problem INVALID_PARAMETER */
 export function idOf(id: string): string {
   if (isBackupId(id)) return id;
-  throw new Problem('INVALID_PARAMETER', `the id of a backup is a UUID in lowercase, got ${JSON.stringify(id)}`);
+  throw new Problem('INVALID_PARAMETER', `the id of a backup must be a UUID in lowercase, got ${JSON.stringify(id)}`);
 }

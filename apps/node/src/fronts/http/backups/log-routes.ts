@@ -35,12 +35,12 @@ export function addLogRoutes(app: Hono<{ Bindings: HttpBindings }>, log: KeptLog
   const path = '/v1/backups/:id/log';
   const done = (description: string) => ({ 204: { description } });
 
-  const describeBegin = describeBackup('keepLog', 'Keeps the commit log from now on', done('It is kept.'), [
+  const describeBegin = describeBackup('keepLog', 'Keeps the commit log from now on', done('The node keeps the log.'), [
     {
       name: 'beside',
       in: 'query',
       schema: { type: 'string', format: 'uuid' },
-      description: 'The backup that this one follows. The log is kept for no other one any longer.',
+      description: 'The id of the preceding backup. The node stops keeping the log for all other backups.',
     },
   ]);
   app.post(path, describeRoute(describeBegin), async (context) => {
@@ -58,7 +58,8 @@ export function addLogRoutes(app: Hono<{ Bindings: HttpBindings }>, log: KeptLog
   );
   app.get(path, describeRoute(describeSegments), async (context) => {
     const after = context.req.query('keyspacesAfter');
-    const epoch = after === undefined ? undefined : wholeNumberOf(after, 'keyspacesAfter is an epoch');
+    const epoch =
+      after === undefined ? undefined : wholeNumberOf(after, 'keyspacesAfter must be an epoch (a whole number)');
     return context.json({ ...(await log.segments(idOf(context.req.param('id')), epoch)) });
   });
 
@@ -67,15 +68,18 @@ export function addLogRoutes(app: Hono<{ Bindings: HttpBindings }>, log: KeptLog
     answerFile(await log.read(idOf(context.req.param('id')), context.req.param('file'))),
   );
 
-  const describeDrop = describeBackup('letLogSegmentGo', 'Removes a segment that was copied', done('It is gone.'), [
-    fileParameter,
-  ]);
+  const describeDrop = describeBackup(
+    'letLogSegmentGo',
+    'Removes a segment that was copied',
+    done('The segment is removed.'),
+    [fileParameter],
+  );
   app.delete(`${path}/:file`, describeRoute(describeDrop), async (context) => {
     await log.drop(idOf(context.req.param('id')), context.req.param('file'));
     return context.body(null, 204);
   });
 
-  const describeEnd = describeBackup('endLog', 'Keeps the log no longer', done('Nothing of it is kept.'));
+  const describeEnd = describeBackup('endLog', 'Stops keeping the log', done('The kept log is removed.'));
   app.delete(path, describeRoute(describeEnd), async (context) => {
     await log.end(idOf(context.req.param('id')));
     return context.body(null, 204);

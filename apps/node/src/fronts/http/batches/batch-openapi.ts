@@ -9,7 +9,7 @@ import { batchSchema, maxOperations } from './batch-schema.ts';
 const text = { type: 'string' } as const;
 
 export const describeBatch: DescribeRouteOptions = {
-  summary: 'Many operations at once, each for itself',
+  summary: 'Run many independent operations',
   description:
     `Up to ${maxOperations} gets, puts and deletes, in a body of at most 1 MiB. No transaction: each has its own outcome, ` +
     'some may be done and others not, and two on one key may be done in any order. Gets whose values come to more than ' +
@@ -46,12 +46,18 @@ export const describeBatch: DescribeRouteOptions = {
                   properties: {
                     type: { ...text, enum: ['get', 'put', 'delete'] },
                     ...keyProperties,
-                    status: { type: 'integer', description: 'The status that the operation would have alone.' },
+                    status: {
+                      type: 'integer',
+                      description: 'The status that the operation would have as a single request.',
+                    },
                     outcome: text,
                     version: text,
                     winner: { ...text, description: 'The version that won, if the write was superseded.' },
-                    siblings: { type: 'integer', description: 'How many the key has after the write.' },
-                    context: { ...text, description: 'To be passed back by a write that replaces what was read.' },
+                    siblings: { type: 'integer', description: 'The number of siblings after the write.' },
+                    context: {
+                      ...text,
+                      description: 'Pass this context in a write to replace the values that were read.',
+                    },
                     ...valueProperties,
                     receipt: { type: 'object' },
                     problem: { $ref: '#/components/schemas/Problem' },

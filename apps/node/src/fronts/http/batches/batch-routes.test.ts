@@ -185,7 +185,7 @@ describe('an invalid batch', () => {
   );
 
   it('is refused as a whole for an oversized body, invalid parameters or an unknown keyspace', async () => {
-    const tooLarge = { status: 413, code: 'VALUE_TOO_LARGE', detail: 'the body has at most 1048576 bytes' };
+    const tooLarge = { status: 413, code: 'VALUE_TOO_LARGE', detail: 'the body must not exceed 1048576 bytes' };
     expect(problemOf(await post(' '.repeat(1024 * 1024 + 1)))).toMatchObject(tooLarge);
     const get = '{"operations":[{"type":"get","key":"a"}]}';
     expect(problemOf(await post(get, { query: '?w=1' }))).toMatchObject({ code: 'UNKNOWN_PARAMETER' });

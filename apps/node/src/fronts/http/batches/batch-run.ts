@@ -119,14 +119,14 @@ export class BatchRun {
   #remainingMs(): number {
     const remaining = Math.floor(this.#deadline - performance.now());
     if (remaining >= 1) return remaining;
-    const detail = `the ${this.#options.timeoutMs} ms of the batch were over before this operation was begun`;
+    const detail = `the batch's timeout of ${this.#options.timeoutMs} ms passed before this operation began`;
     throw new Problem('DEADLINE_PASSED', detail, withOutcome('rejected'));
   }
 
   async #get(request: GetRequest): Promise<Answer> {
     const { entrance, caller, nameOf } = this.#dependencies;
     if (this.#readBytes >= this.#options.answerBytes) {
-      const detail = `the values read before have ${this.#readBytes} bytes together: ask for this one again`;
+      const detail = `earlier gets of this batch already returned ${this.#readBytes} bytes: read this key in another request`;
       throw new Problem('ANSWER_TOO_LARGE', detail);
     }
     const result = await new Promise<GetResult>((resolve, reject) => entrance.get(caller, request, resolve, reject));

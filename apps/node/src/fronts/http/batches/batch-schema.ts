@@ -39,9 +39,12 @@ export const ttlMember = z.string().optional();
 
 export const valueMembers = {
   value: z.looseObject({}).meta({ description: 'Exactly one of `json`, `text` and `base64`.' }),
-  contentType: z.string().optional().meta({ description: 'Default: by the form of the value.' }),
+  contentType: z
+    .string()
+    .optional()
+    .meta({ description: 'Default: the content type that matches the form of the value.' }),
   ttl: ttlMember.meta({
-    description: 'How long it lives: a whole number of `ms`, `s`, `m`, `h` or `d`; `0` for ever.',
+    description: 'The time to live: a whole number of `ms`, `s`, `m`, `h` or `d`; `0` for ever.',
   }),
 };
 

@@ -35,7 +35,11 @@ export function addClusterRoutes(
 
   app.get(
     '/',
-    describeRoute({ summary: 'This node on one screen', tags: ['cluster'], responses: { 200: plain('Text.') } }),
+    describeRoute({
+      summary: 'Show a text summary of this node',
+      tags: ['cluster'],
+      responses: { 200: plain('Text.') },
+    }),
     (context) => {
       const current = status();
       return context.text(current ? front(current, protection()) : `${waiting() ?? 'this node is starting'}\n`);
@@ -44,14 +48,18 @@ export function addClusterRoutes(
 
   app.get(
     '/livez',
-    describeRoute({ summary: 'The process lives', tags: ['cluster'], responses: { 200: plain('It answers.') } }),
+    describeRoute({
+      summary: 'Check that the process is alive',
+      tags: ['cluster'],
+      responses: { 200: plain('It answers.') },
+    }),
     (context) => context.text('alive\n'),
   );
 
   app.get(
     '/readyz',
     describeRoute({
-      summary: 'The node serves requests',
+      summary: 'Check that the node serves requests',
       tags: ['cluster'],
       parameters: [
         {
@@ -95,7 +103,7 @@ export function addClusterRoutes(
       }
       const { healthy, keyspace } = context.req.query();
       const problem = (healthy ?? keyspace) === undefined ? undefined : whyAvoid?.(keyspace);
-      if (problem !== undefined) throw new Problem('NOT_READY', `this node serves what it can, but ${problem}`);
+      if (problem !== undefined) throw new Problem('NOT_READY', `this node is running, but ${problem}`);
       if (context.req.query('caught-up') !== undefined && !current.caughtUp) {
         throw new Problem('NOT_READY', 'this node serves, but is still catching up: do not stop another node yet');
       }

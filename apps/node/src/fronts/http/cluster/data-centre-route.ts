@@ -22,7 +22,11 @@ const maxNameBytes = 64;
 
 const namingSchema = z
   .strictObject({
-    nodes: z.array(z.string()).min(1).optional().meta({ description: 'The names of the nodes that get it.' }),
+    nodes: z
+      .array(z.string())
+      .min(1)
+      .optional()
+      .meta({ description: 'The names of the nodes to assign to the data centre.' }),
     from: z.string().optional().meta({ description: 'The present name of the data centre that is renamed.' }),
   })
   .refine(({ nodes, from }) => nodes === undefined || from === undefined, { error: 'give nodes or from, not both' });
@@ -33,7 +37,7 @@ const namedSchema = z.object({
 });
 
 const describeNaming: DescribeRouteOptions = {
-  summary: 'Nodes get a data centre, or another name for it',
+  summary: 'Assign nodes to a data centre, or rename a data centre',
   description:
     'With an empty object, all nodes without a data centre get this one. Keyspaces follow a new name. ' +
     'The answer is `NOT_SUPPORTED` if replicas of these nodes would move. The request can be repeated.',
@@ -47,7 +51,7 @@ const describeNaming: DescribeRouteOptions = {
     content: { 'application/json': { schema: z.toJSONSchema(namingSchema, { io: 'input' }) as object } },
   },
   responses: {
-    200: jsonAnswer('The nodes have this name.', namedSchema),
+    200: jsonAnswer('The nodes belong to the data centre.', namedSchema),
     ...problemResponses([400, 404, 409, 413, 503, 504]),
   },
 };
@@ -60,7 +64,7 @@ export function addDataCentreRoute(
     const { incoming } = context.env;
     const dataCentre = context.req.param('name');
     if (!nameForm.test(dataCentre) || Buffer.byteLength(dataCentre) > maxNameBytes) {
-      const form = `the name of a data centre has at most ${maxNameBytes} bytes, and no space, comma, =, / or @`;
+      const form = `the name of a data centre must have at most ${maxNameBytes} bytes, and no space, comma, =, / or @`;
       throw new Problem('INVALID_PARAMETER', `${form}, got ${JSON.stringify(dataCentre)}`);
     }
     const { timeoutMs } = readParameters(incoming, ['timeout']);

@@ -22,15 +22,19 @@ export const scrubStatusSchema = z
     intervalMs: count.optional().meta({ description: 'Absent if passes run only on request.' }),
     bytesLeft: count
       .optional()
-      .meta({ description: 'What the present pass has still to read. Absent between passes.' }),
+      .meta({ description: 'The bytes that the current pass has yet to read. Absent between passes.' }),
   })
   .meta({ description: 'How far the node has verified its files.' });
 
 export const scrubSchema = scrubStatusSchema.extend({
-  generation: count.meta({ description: 'Of this node. If it changes, the node has forgotten the request.' }),
-  bytes: count.meta({ description: 'What the present or last pass has read.' }),
+  generation: count.meta({
+    description: 'The generation of this node. If it changes, the node has restarted and forgotten the request.',
+  }),
+  bytes: count.meta({ description: 'The bytes that the current or last pass has read.' }),
   damagedFiles: count.meta({ description: 'Files in which the present or last pass has found corruption.' }),
-  healing: z.object({ files: count, ranges: count }).meta({ description: 'What is still being repaired.' }),
+  healing: z
+    .object({ files: count, ranges: count })
+    .meta({ description: 'The corrupted data that is still being repaired.' }),
   unhealed: z.array(z.string()).readonly().meta({ description: 'Corrupted files that this node cannot repair.' }),
 });
 
@@ -39,7 +43,8 @@ export const roomSchema = z.object({
     z.object({
       name: z.string(),
       spareBytes: count.optional().meta({
-        description: 'What moves and restores may add to its disk. Absent if it is unresponsive.',
+        description:
+          "The bytes that moves and restores may add to the node's disk. Absent if the node is unresponsive.",
       }),
     }),
   ),
@@ -49,8 +54,9 @@ export function addDiskRoutes(app: Hono<{ Bindings: HttpBindings }>, { member }:
   app.post(
     '/v1/cluster/scrub',
     describeRoute({
-      summary: 'This node verifies all its files now',
-      description: 'It repairs the corruption that it finds. To verify the whole cluster, send it to every node.',
+      summary: 'Verify all files of this node now',
+      description:
+        'The node repairs the corruption that it finds. To verify the whole cluster, send this request to every node.',
       operationId: 'beginScrub',
       tags: ['cluster'],
       responses: { 202: jsonAnswer('The pass has begun.', scrubSchema), ...problemResponses([400, 503]) },

@@ -51,7 +51,7 @@ export function addErasureRoutes(app: Hono<{ Bindings: HttpBindings }>, { member
   app.post(
     '/v1/cluster/erasure',
     describeRoute({
-      summary: 'All nodes erase deleted values from their files now',
+      summary: 'Erase deleted values from the files of all nodes now',
       description: 'The pass covers all values that were deleted before this request. It may rewrite all files.',
       operationId: 'beginErasure',
       tags: ['cluster'],
@@ -73,7 +73,10 @@ export function addErasureRoutes(app: Hono<{ Bindings: HttpBindings }>, { member
       summary: 'How far the cluster has erased deleted values',
       operationId: 'getErasure',
       tags: ['cluster'],
-      responses: { 200: jsonAnswer('The moment, and the progress.', erasureSchema), ...problemResponses([400, 503]) },
+      responses: {
+        200: jsonAnswer('The time up to which values are erased, and the progress of the current pass.', erasureSchema),
+        ...problemResponses([400, 503]),
+      },
     }),
     (context) => {
       readParameters(context.env.incoming, []);

@@ -11,7 +11,8 @@ export function addFoundingRoute(app: Hono<{ Bindings: HttpBindings }>, view: ()
     foundingPath,
     describeRoute({
       summary: 'The bootstrap state of this node',
-      description: 'A node waits if it has a ticket and no bootstrap id. It answers this before it serves.',
+      description:
+        'A node waits if it has a ticket and no bootstrap id. This path answers even before the node is ready.',
       operationId: 'getFounding',
       tags: ['cluster'],
       responses: {

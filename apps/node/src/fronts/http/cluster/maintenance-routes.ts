@@ -20,15 +20,17 @@ export const healingSchema = z.object({
   afterMs: z
     .number()
     .optional()
-    .meta({ description: "The answering node's `--heal-after`. Absent if it only advises." }),
-  maintenanceMs: z.number().optional().meta({ description: 'The rest of the announced maintenance.' }),
+    .meta({ description: "The answering node's `--heal-after`. Absent if the node removes no nodes by itself." }),
+  maintenanceMs: z.number().optional().meta({ description: 'The remaining time of the announced maintenance.' }),
   members: z
     .array(
       z.object({
         name: z.string(),
-        downForMs: z.number().meta({ description: 'For how long the answering node has missed it.' }),
-        rule: z.string().meta({ description: 'The rule that holds its removal back, such as `waiting` or `no-room`.' }),
-        because: z.string().meta({ description: 'The same in a sentence.' }),
+        downForMs: z.number().meta({ description: 'How long the node has been down, as seen by the answering node.' }),
+        rule: z
+          .string()
+          .meta({ description: 'The rule that delays the removal of the node, such as `waiting` or `no-room`.' }),
+        because: z.string().meta({ description: 'The rule, explained in a sentence.' }),
       }),
     )
     .readonly()
@@ -39,9 +41,9 @@ export const healingSchema = z.object({
         id: z.string(),
         name: z.string(),
         forMs: z.number(),
-        atRisk: z
-          .boolean()
-          .meta({ description: 'True if its removal put acknowledged writes at risk. Keep its disk.' }),
+        atRisk: z.boolean().meta({
+          description: "True if the removal of the node put acknowledged writes at risk. Keep the node's disk.",
+        }),
       }),
     )
     .readonly()
@@ -54,7 +56,7 @@ const maintenanceSchema = z.strictObject({
     .int()
     .min(1)
     .max(maxMaintenanceMs, { error: 'must be at most seven days' })
-    .meta({ description: 'How long it lasts from now, at most seven days.' }),
+    .meta({ description: 'How long the maintenance lasts from now, at most seven days.' }),
 });
 
 const path = '/v1/cluster/maintenance';
@@ -79,7 +81,8 @@ export function addMaintenanceRoutes(
     path,
     describeRoute({
       summary: 'Announces maintenance',
-      description: 'Until it ends, the cluster removes no node by itself. It replaces an earlier announcement.',
+      description:
+        'Until the maintenance ends, the cluster removes no node by itself. This request replaces an earlier announcement.',
       operationId: 'announceMaintenance',
       ...common,
       requestBody: {

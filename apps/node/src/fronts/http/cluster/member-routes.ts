@@ -37,27 +37,31 @@ const joinSchema = z.strictObject({
     .string()
     .regex(nameForm)
     .optional()
-    .meta({ description: 'Default: that of `instead`, or the next `node-N` that is free.' }),
+    .meta({ description: 'Default: the name of the node in `instead`, or the next free `node-N`.' }),
   address: z.string().refine(isAddress, { error: addressForm }),
   weight: weightSchema
     .optional()
-    .meta({ description: 'Default: that of `instead`, a part of the weight of its server, or 1.' }),
+    .meta({ description: "Default: the weight of the node in `instead`, a share of the server's weight, or 1." }),
   rack: z
     .string()
     .max(64)
     .optional()
-    .meta({ description: 'Default: that of the other nodes on its server, or of `instead`.' }),
-  dataCentre: z.string().max(64).optional().meta({ description: 'Default: that of `instead`, or the only one.' }),
+    .meta({ description: 'Default: the rack of the other nodes on the server, or of the node in `instead`.' }),
+  dataCentre: z
+    .string()
+    .max(64)
+    .optional()
+    .meta({ description: 'Default: the data centre of the node in `instead`, or the only data centre.' }),
   instead: z.string().optional().meta({
-    description: 'Name of a node that is down for good: it is removed, and this one gets all that it had.',
+    description: 'Name of a permanently lost node. That node is removed, and the new node takes over all its replicas.',
   }),
   formerly: z.string().regex(idForm).optional().meta({
     description:
-      'The id of this server before healing removed it: it gets its weight, its rack and, if free, its name back.',
+      'The id that this node had before healing removed it. The node gets back its weight, its rack and, if free, its name.',
   }),
   beside: z.literal(true).optional().meta({
     description:
-      'Its server has another node. Nodes before 0.11.0 refuse this field, because they could give that server two replicas of a key.',
+      'True if another node runs on the same server. Nodes before 0.11.0 refuse this field, because they could give that server two replicas of a key.',
   }),
   acceptDataLoss: z.boolean().optional().meta({ description: 'As `accept-data-loss` of `removeMember`.' }),
 });
@@ -69,7 +73,7 @@ const joinedSchema = z.object({
   advice: z
     .array(z.string())
     .optional()
-    .meta({ description: 'What is left to do about its data centre, and which writes a replacement may have lost.' }),
+    .meta({ description: "Remaining steps for the node's data centre, and which writes a replacement may have lost." }),
 });
 
 export const dryParameter = {
@@ -89,9 +93,9 @@ export const ignoreRoomParameter = {
 } as const;
 
 const describeJoin: DescribeRouteOptions = {
-  summary: 'A node joins the cluster',
+  summary: 'Add a node to the cluster',
   description:
-    'Asked by the server itself, again under the same id until it is told. It may start then, and takes over its part of the data. ' +
+    'The new node sends this request, and repeats it with the same id until it gets an answer. Then the node starts, and takes over its share of the data. ' +
     'The cluster refuses a server whose User-Agent is missing, or names a release of kv-node before 0.10.0.',
   operationId: 'joinCluster',
   tags: ['cluster'],
@@ -110,14 +114,15 @@ const describeJoin: DescribeRouteOptions = {
     content: { 'application/json': { schema: z.toJSONSchema(joinSchema, { io: 'input' }) as object } },
   },
   responses: {
-    200: jsonAnswer('It has joined.', z.union([joinedSchema, planSchema])),
+    200: jsonAnswer('The node has joined.', z.union([joinedSchema, planSchema])),
     ...problemResponses([400, 409, 413, 503, 504]),
   },
 };
 
 const describeLeave: DescribeRouteOptions = {
-  summary: 'A node leaves',
-  description: 'It gives all its data to the others first, and then stops by itself. Until then it serves.',
+  summary: 'Make a node leave the cluster',
+  description:
+    'The node first moves all its data to the other nodes, and then stops by itself. It serves requests until then.',
   operationId: 'leaveCluster',
   tags: ['cluster'],
   parameters: [
@@ -128,7 +133,7 @@ const describeLeave: DescribeRouteOptions = {
       schema: { type: 'boolean' },
       description:
         'For a program that follows the autoscaler: the cluster cancels the leave if it needs the node again. ' +
-        'The answer is `NOT_WANTED` unless the cluster wants fewer nodes. A later leave without it is final.',
+        'The answer is `NOT_WANTED` unless the cluster wants fewer nodes. A later leave without this parameter is final.',
     },
     ignoreRoomParameter,
     timeoutParameter,
@@ -136,18 +141,18 @@ const describeLeave: DescribeRouteOptions = {
   ],
   responses: {
     200: jsonAnswer('The plan of a dry run.', planSchema),
-    202: { description: 'It is decided, and takes a while.' },
+    202: { description: 'The change is accepted, and the data moves in the background.' },
     ...problemResponses([400, 404, 409, 503, 504]),
   },
 };
 
 const weighSchema = z.strictObject({
-  weight: weightSchema.meta({ description: 'Its capacity in relation to the other nodes.' }),
+  weight: weightSchema.meta({ description: 'The capacity of the node, relative to the other nodes.' }),
 });
 
 const describeWeigh: DescribeRouteOptions = {
-  summary: 'A node gets another part of the data',
-  description: 'A node of weight 2 gets twice as much as one of weight 1.',
+  summary: 'Change the weight of a node',
+  description: 'A node of weight 2 gets twice as much data as one of weight 1.',
   operationId: 'weighMember',
   tags: ['cluster'],
   parameters: [
@@ -161,7 +166,7 @@ const describeWeigh: DescribeRouteOptions = {
   },
   responses: {
     200: jsonAnswer('The plan of a dry run.', planSchema),
-    202: { description: 'It is decided, and takes a while.' },
+    202: { description: 'The change is accepted, and the data moves in the background.' },
     ...problemResponses([400, 404, 409, 413, 503, 504]),
   },
 };
@@ -171,7 +176,7 @@ export function addMemberRoutes(app: Hono<{ Bindings: HttpBindings }>, { member 
   app.put('/v1/cluster/members/:name', describeRoute(describeJoin), async (context) => {
     const { incoming } = context.env;
     const id = context.req.param('name');
-    if (!idForm.test(id)) throw new Problem('INVALID_PARAMETER', `an id is a UUID in lowercase, got ${id}`);
+    if (!idForm.test(id)) throw new Problem('INVALID_PARAMETER', `the node id must be a UUID in lowercase, got ${id}`);
     const { timeoutMs, parameters } = readParameters(incoming, ['timeout', 'dry']);
     const isDry = booleanOf(parameters, 'dry');
     const { instead, formerly, acceptDataLoss, beside: _, ...asked } = await readJsonAs(incoming, joinSchema);
@@ -182,7 +187,7 @@ export function addMemberRoutes(app: Hono<{ Bindings: HttpBindings }>, { member 
     const change = { kind: 'join', member: { id, ...asked }, instead, formerly, acceptDataLoss } as const;
     if (isDry) return context.json(viewPlan(await here.plans.preview(change), here.topology));
     const result = await new Promise<TopologyChangeResult>((done) => here.changeMembers(change, timeoutMs, done));
-    const { topology, warning } = requireDecided(result, here.topology, 'ask again under the same id');
+    const { topology, warning } = requireDecided(result, here.topology, 'repeat the request with the same id');
     const joined = topology.members.find((each) => each.id === id);
     const advice = joined === undefined ? [] : adviceAfterJoin(topology, joined);
     if (warning !== undefined) advice.push(warning);
@@ -237,7 +242,7 @@ export function addMemberRoutes(app: Hono<{ Bindings: HttpBindings }>, { member 
 function checkReachable(address: string, { members }: Pick<TopologyState, 'members'>): void {
   const other = members.find((member) => isLocal(member.address) !== isLocal(address));
   if (other === undefined) return;
-  const why = `${other.name} listens at ${other.address}, and either reaches the other only if both or neither is on one machine`;
+  const why = `${other.name} listens at ${other.address}, and the nodes must either all use loopback addresses or all use other addresses`;
   throw new Problem('ADDRESS_UNREACHABLE', `${why}: choose another address than ${address} with --listen`);
 }
 

@@ -24,10 +24,10 @@ export function addPlanRoutes(app: Hono<{ Bindings: HttpBindings }>, { member }:
   app.get(
     '/v1/cluster/plan',
     describeRoute({
-      summary: 'Which replicas move',
+      summary: 'Get the rebalance plan',
       operationId: 'getPlan',
       tags: ['cluster'],
-      responses: { 200: jsonAnswer('The plan, and how far it is.', planSchema), ...problemResponses([400, 503]) },
+      responses: { 200: jsonAnswer('The plan and its progress.', planSchema), ...problemResponses([400, 503]) },
     }),
     (context) => {
       readParameters(context.env.incoming, []);
@@ -38,9 +38,9 @@ export function addPlanRoutes(app: Hono<{ Bindings: HttpBindings }>, { member }:
   app.post(
     '/v1/cluster/plan/:change',
     describeRoute({
-      summary: 'Pauses, resumes or calls off what moves',
+      summary: 'Pause, resume or cancel the rebalance',
       description:
-        'A replica that is being handed over is handed over first. After `call-off` the replicas return to where they were: nodes that ' +
+        'A handover in progress finishes first. After `call-off` the replicas return to where they were: nodes that ' +
         'have joined leave again, and those that were to leave stay.',
       operationId: 'changePlan',
       tags: ['cluster'],
@@ -56,7 +56,8 @@ export function addPlanRoutes(app: Hono<{ Bindings: HttpBindings }>, { member }:
     async (context) => {
       const { timeoutMs } = readParameters(context.env.incoming, ['timeout']);
       const change = context.req.param('change');
-      if (!isPlanChange(change)) throw new Problem('NOT_FOUND', `a plan can be changed by ${changes.join(', ')}`);
+      if (!isPlanChange(change))
+        throw new Problem('NOT_FOUND', `the change of a plan must be one of ${changes.join(', ')}`);
       const here = member();
       const result = await new Promise<TopologyChangeResult>((done) => here.plans.change(change, timeoutMs, done));
       requireDecided(result, here.topology, 'look at the plan to find out');

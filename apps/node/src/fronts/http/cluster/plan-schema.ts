@@ -10,18 +10,22 @@ const replicas = z.union([count, z.record(z.string(), count)]);
 const loweredLevel = z
   .literal('all')
   .optional()
-  .meta({ description: 'Only if its level needs more replicas than are left.' });
+  .meta({ description: "Present only if the keyspace's level needs more replicas than remain." });
 
 const centreRemovalSchema = z.object({
   nodes: z.array(z.string()).readonly().meta({ description: 'Names of the nodes that are removed.' }),
-  isRecovery: z.boolean().meta({ description: 'Most voters are among them, so all other nodes must run.' }),
+  isRecovery: z
+    .boolean()
+    .meta({ description: 'True if most voters are among the removed nodes. All other nodes must then be running.' }),
   keyspaces: z
     .array(
       z.object({
         name: z.string(),
         before: replicas,
         after: replicas,
-        isEmptied: z.boolean().meta({ description: 'All its replicas are lost. It continues without any key.' }),
+        isEmptied: z
+          .boolean()
+          .meta({ description: 'True if all replicas of the keyspace are lost. The keyspace then continues empty.' }),
         readLevel: loweredLevel,
         writeLevel: loweredLevel,
       }),
@@ -35,33 +39,33 @@ export const planSchema = z
   .object({
     epoch: count,
     state: z.enum(['still', 'moving', 'paused']),
-    partitions: count.optional().meta({ description: 'How many the cluster has now.' }),
+    partitions: count.optional().meta({ description: 'The current number of partitions.' }),
     split: z.object({ from: count, to: count }).optional().meta({
       description: 'In the dry run of a join: the numbers of partitions, if they split before the replicas move.',
     }),
     copies: z
       .object({
-        left: count.meta({ description: 'Still to move.' }),
+        left: count.meta({ description: 'The replicas that have yet to move.' }),
         moved: count,
-        ideal: count.meta({ description: 'At least this many must move for each node to have its share.' }),
+        ideal: count.meta({ description: 'At least this many replicas must move for each node to have its share.' }),
       })
       .meta({ description: 'Replicas of partitions, over all keyspaces.' }),
     bytesLeft: count.optional().meta({
-      description: 'About, by the size of the replicas that the answering node has; absent: it has none.',
+      description: "An estimate from the size of the answering node's replicas. Absent if that node has no replicas.",
     }),
     secondsLeft: count.optional().meta({
-      description: 'About, by the time that the replicas before took; absent before the first one, and while paused.',
+      description: 'An estimate from the duration of earlier moves. Absent before the first move, and while paused.',
     }),
     members: z.array(
       z.object({
         name: z.string(),
         isLeaving: z.boolean(),
-        shareBefore: share.meta({ description: 'Its part of all replicas of the oldest keyspace, 0 to 1.' }),
+        shareBefore: share.meta({ description: "The node's share of all replicas of the oldest keyspace, 0 to 1." }),
         shareAfter: share,
       }),
     ),
     waitingFor: z.array(z.string()).meta({
-      description: 'Names of nodes that have a part in a move and do not answer.',
+      description: 'Names of nodes that take part in a move and do not answer.',
     }),
     stalled: z.object({ seconds: count, because: z.string() }).optional().meta({
       description: 'For how long no step has begun or ended, and why. Absent for the first 30 s, and while paused.',
@@ -102,8 +106,13 @@ export const ringSchema = z.object({
   partitions: z
     .array(
       z.object({
-        owners: names.meta({ description: 'Names of the nodes that are written to and read; null: a lost one.' }),
-        goal: names.optional().meta({ description: 'Where its replicas are to be, if they are not there yet.' }),
+        owners: names.meta({
+          description:
+            'Names of the nodes that serve reads and writes of the partition. `null` stands for a lost node.',
+        }),
+        goal: names
+          .optional()
+          .meta({ description: 'The future owners of the partition, if its replicas have yet to move.' }),
         step: z
           .object({
             kind: z.enum(['relieve', 'fill', 'drop']),
@@ -115,7 +124,7 @@ export const ringSchema = z.object({
           .meta({ description: 'The current step. Absent while the move is queued.' }),
       }),
     )
-    .meta({ description: 'In the order of their numbers.' }),
+    .meta({ description: 'The partitions, ordered by number.' }),
 });
 
 export type RingView = z.input<typeof ringSchema>;

@@ -31,15 +31,15 @@ const warnedSchema = z.object({
 
 const removalResponses = {
   200: jsonAnswer('The plan of a dry run.', planSchema),
-  202: jsonAnswer('It is decided. To copy what it had takes a while.', warnedSchema),
+  202: jsonAnswer('The removal is accepted. The replicas of the node are restored in the background.', warnedSchema),
   ...problemResponses([400, 404, 409, 503, 504]),
 };
 
 const describeRemoval: DescribeRouteOptions = {
-  summary: 'A node is gone for good',
+  summary: 'Remove a permanently lost node',
   description:
-    'The others fill its places from the replicas that they have. Its data directory is of no use any more. A new server can take all of ' +
-    'its places instead: see the field `instead` of `joinCluster`.',
+    'The other nodes restore its replicas from their own. Its data directory cannot be used again. A new server can take over all of ' +
+    'its replicas instead: see the field `instead` of `joinCluster`.',
   operationId: 'removeMember',
   tags: ['cluster'],
   parameters: [
@@ -53,7 +53,7 @@ const describeRemoval: DescribeRouteOptions = {
 };
 
 const describeCentreRemoval: DescribeRouteOptions = {
-  summary: 'A data centre is gone for good',
+  summary: 'Remove a permanently lost data centre',
   description:
     'Removes its nodes, and takes it out of all keyspaces. If it had most voters, all other nodes have to run. A repetition changes nothing.',
   operationId: 'removeDataCentre',
@@ -75,9 +75,9 @@ const describeCentreRemoval: DescribeRouteOptions = {
 };
 
 const describeRecovery: DescribeRouteOptions = {
-  summary: 'Most nodes that decide about the topology are gone for good',
+  summary: 'Recover from the permanent loss of most voters',
   description:
-    'All other nodes go on without the lost ones. Each of them has to run. A lost node that comes back stops at once.',
+    'The remaining nodes continue without the lost nodes, and must all be running. A lost node that comes back stops at once.',
   operationId: 'recoverCluster',
   tags: ['cluster'],
   parameters: [
@@ -92,7 +92,10 @@ const describeRecovery: DescribeRouteOptions = {
     timeoutParameter,
   ],
   responses: {
-    202: jsonAnswer('It is decided. The others copy what the lost ones had, which takes a while.', warnedSchema),
+    202: jsonAnswer(
+      'The recovery is accepted. The replicas of the lost nodes are restored in the background.',
+      warnedSchema,
+    ),
     ...problemResponses([400, 404, 409, 503, 504]),
   },
 };
@@ -102,8 +105,8 @@ type Change = Parameters<ClusterNode['changeMembers']>[0];
 type Removed = { readonly kind: 'remove'; readonly name: string } | Extract<Change, { kind: 'remove-centres' }>;
 
 const adviceIfUnknown: Partial<Record<Change['kind'], string>> = {
-  recover: 'repeat it until it succeeds or there is no such node, and start no lost node before that',
-  'remove-centres': 'repeat it until it succeeds, and start no lost node before that',
+  recover: 'repeat the request until it succeeds or there is no such node, and start no lost node before that',
+  'remove-centres': 'repeat the request until it succeeds, and start no lost node before that',
 };
 
 export function addRemovalRoute(app: Hono<{ Bindings: HttpBindings }>, { member }: MemberRoutesDependencies): void {
@@ -113,7 +116,7 @@ export function addRemovalRoute(app: Hono<{ Bindings: HttpBindings }>, { member 
     const { warning } = requireDecided(
       result,
       here.topology,
-      adviceIfUnknown[change.kind] ?? 'look at the nodes to find out',
+      adviceIfUnknown[change.kind] ?? 'list the nodes to find out',
     );
     return { warning };
   };
@@ -143,7 +146,8 @@ export function addRemovalRoute(app: Hono<{ Bindings: HttpBindings }>, { member 
   app.post('/v1/cluster/recover', describeRoute(describeRecovery), async (context) => {
     const { parameters, timeoutMs } = readParameters(context.env.incoming, ['lost', acceptsLoss, 'timeout']);
     const lost = (parameters.get('lost') ?? '').split(',').filter(Boolean);
-    if (lost.length === 0) throw new Problem('INVALID_PARAMETER', 'lost names the nodes that are gone for good');
+    if (lost.length === 0)
+      throw new Problem('INVALID_PARAMETER', 'lost must name the permanently lost nodes, separated by commas');
     const acceptDataLoss = booleanOf(parameters, acceptsLoss);
     return context.json(await decide({ kind: 'recover', lost, acceptDataLoss }, timeoutMs), 202);
   });

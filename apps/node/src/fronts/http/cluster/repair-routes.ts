@@ -17,15 +17,19 @@ const count = z.number().int().nonnegative();
 
 export const repairSchema = z
   .object({
-    generation: count.meta({ description: 'Of this node. If it changes, the node has forgotten the repair.' }),
-    comparisons: count.meta({ description: 'One for each range of this node and each other owner of that range.' }),
+    generation: count.meta({
+      description: 'The generation of this node. If it changes, the node has restarted and forgotten the repair.',
+    }),
+    comparisons: count.meta({
+      description: 'The number of comparisons: one for each range of this node and each other owner of that range.',
+    }),
     left: count.meta({ description: 'Requested comparisons that have not succeeded yet. 0 ends the repair.' }),
     waitingFor: z.array(z.object({ name: z.string(), left: count })).meta({
       description: 'Nodes that do not answer, and how many of the comparisons that are left need them.',
     }),
     repaired: count.meta({ description: 'Records that its comparisons have copied since this node started.' }),
   })
-  .meta({ description: 'How far the requested repair of this node is.' });
+  .meta({ description: 'The progress of the requested repair on this node.' });
 
 const keyspaceParameter = {
   name: 'keyspace',
@@ -41,8 +45,8 @@ export function addRepairRoutes(app: Hono<{ Bindings: HttpBindings }>, { member 
   app.post(
     '/v1/cluster/repair',
     describeRoute({
-      summary: 'This node compares its replicas with the other owners now',
-      description: 'To repair the whole cluster, send it to every node.',
+      summary: 'Compare the replicas of this node with the other owners now',
+      description: 'To repair the whole cluster, send this request to every node.',
       operationId: 'beginRepair',
       tags: ['cluster'],
       parameters: [keyspaceParameter],
@@ -54,7 +58,7 @@ export function addRepairRoutes(app: Hono<{ Bindings: HttpBindings }>, { member 
   app.get(
     '/v1/cluster/repair',
     describeRoute({
-      summary: 'How far the repair of this node is',
+      summary: 'Get the progress of the repair on this node',
       operationId: 'getRepair',
       tags: ['cluster'],
       parameters: [keyspaceParameter],

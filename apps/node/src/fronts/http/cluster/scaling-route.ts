@@ -20,46 +20,49 @@ const count = z.number().int().nonnegative();
 
 export const scalingSchema = z
   .object({
-    members: count.meta({ description: 'How many there are, without those that leave.' }),
+    members: count.meta({ description: 'The current number of nodes, without those that are leaving.' }),
     wanted: count.meta({
-      description: 'How many there are to be. Start or stop servers until there are this many.',
+      description: 'The wanted number of nodes. Start or stop servers until the cluster has this many.',
     }),
     decidedBy: z
       .string()
       .optional()
-      .meta({ description: 'Name of the node that decides; absent: none that could is up.' }),
+      .meta({ description: 'Name of the node that decides. Absent if no eligible node is up.' }),
     decision: z
       .object({
-        acts: z
-          .boolean()
-          .meta({ description: 'True if `wanted` follows it. If not, the nodes lack the option `--autoscale`.' }),
-        members: count.meta({ description: 'How many there should be.' }),
+        acts: z.boolean().meta({
+          description: 'True if `wanted` follows this decision. If not, the nodes lack the option `--autoscale`.',
+        }),
+        members: count.meta({ description: 'The recommended number of nodes.' }),
         rule: z.string(),
         because: z.string(),
         dataCentres: z.array(z.string()).readonly().optional().meta({
           description:
-            'Where to add servers, or each data centre that can spare one, the idlest first. Absent: anywhere.',
+            'The data centres that need a server, or that can spare one (the least busy first). Absent: any data centre.',
         }),
         racks: z.array(z.string()).readonly().optional().meta({
           description: 'The racks in which the load needs a server, the smallest first. Absent: any rack will do.',
         }),
-        needed: z.number().optional().meta({ description: 'How many the load needs, if there may only be fewer.' }),
+        needed: z
+          .number()
+          .optional()
+          .meta({ description: 'The number of nodes that the load needs, if the limit allows only fewer.' }),
         floor: z.number().optional().meta({ description: 'The size that the peaks of the last days needed.' }),
         hold: z
           .object({ by: z.string(), because: z.string(), forMs: z.number().optional() })
           .optional()
-          .meta({ description: 'Why the size stays, and for how long if the load stays.' }),
+          .meta({ description: 'Why the size does not change, and for how long at the current load.' }),
         growth: z
           .object({ members: z.number(), ms: z.number() })
           .optional()
           .meta({ description: 'The wanted or the next larger size, and how long the moves to it would take.' }),
       })
       .optional()
-      .meta({ description: 'The latest one; absent: the answering node has not heard of any.' }),
+      .meta({ description: 'The latest decision. Absent if the answering node knows of no decision.' }),
     bounds: z
       .object({ min: count, max: count, setBy: z.enum(['options', 'operator']) })
       .optional()
-      .meta({ description: 'The fewest and the most nodes. Absent if nobody has given any.' }),
+      .meta({ description: 'The minimum and maximum number of nodes. Absent if no bounds are set.' }),
     paused: z.boolean().optional().meta({ description: 'True while an operator has paused the autoscaler.' }),
     automaticLeaves: z
       .array(z.string())
@@ -75,7 +78,7 @@ const autoscalerSchema = scalingSchema.extend({
       type: z.enum(['key', 'hash-tag']),
       keyspace: z.string(),
       partition: count,
-      share: z.number().meta({ description: 'Its fraction of all requests.' }),
+      share: z.number().meta({ description: "The key's share of all requests." }),
       key: z
         .string()
         .optional()
@@ -97,7 +100,7 @@ const changeSchema = z.strictObject({
     .nullable()
     .optional()
     .meta({ description: 'They override the option `--autoscale` of all nodes. `null` returns to the option.' }),
-  paused: z.boolean().optional().meta({ description: 'While it is true, the cluster wants the size that it has.' }),
+  paused: z.boolean().optional().meta({ description: 'While this is true, the cluster keeps its current size.' }),
   floor: z.null().optional().meta({ description: '`null` forgets the peaks of the last days.' }),
 });
 
@@ -155,7 +158,7 @@ export function addScalingRoute(
     '/v1/cluster/autoscaler',
     describeRoute({
       summary: 'Sets the bounds of the autoscaler, pauses it, or forgets its floor',
-      description: 'A setting that is left out stays. The next decision follows within a second.',
+      description: 'An omitted setting keeps its value. The next decision follows within a second.',
       operationId: 'changeAutoscaler',
       tags: ['cluster'],
       parameters: [timeoutParameter],

@@ -52,7 +52,7 @@ export function addSplitRoute(app: Hono<{ Bindings: HttpBindings }>, { member }:
         return context.json({ partitions });
       }
       const result = await new Promise<TopologyChangeResult>((done) => here.split(partitions, timeoutMs, done));
-      requireDecided(result, here.topology, 'ask again for the same number');
+      requireDecided(result, here.topology, 'repeat the request with the same number');
       return context.json({ partitions });
     },
   );

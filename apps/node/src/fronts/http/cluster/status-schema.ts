@@ -18,40 +18,49 @@ const lostDomainSchema = z.object({
 
 const dataCentreSchema = z.object({
   name: z.string(),
-  reachable: z.boolean().meta({ description: 'True if at least one of its nodes is alive.' }),
-  waitingWrites: count.meta({ description: 'Writes that the nodes which are not down keep as hints for it.' }),
+  reachable: z.boolean().meta({ description: "True if at least one of the data centre's nodes is alive." }),
+  waitingWrites: count.meta({ description: 'Writes that live or suspected nodes keep as hints for the data centre.' }),
   oldestWaitingMs: count.optional().meta({ description: 'The age of the oldest of these writes.' }),
   completeUntil: z.number().int().optional().meta({
     description:
-      'Its replicas hold all writes that were acknowledged before this moment, in milliseconds since 1970. Absent: not known.',
+      "The data centre's replicas hold all writes that were acknowledged before this moment, in milliseconds since 1970. Absent: not known.",
   }),
-  behind: z.boolean().meta({ description: 'True if it is unreachable, or known to lack writes.' }),
-  witness: z.literal(true).optional().meta({ description: 'Its nodes are there only to vote.' }),
+  behind: z.boolean().meta({ description: 'True if the data centre is unreachable, or known to lack writes.' }),
+  witness: z.literal(true).optional().meta({ description: "True if the data centre's nodes exist only to vote." }),
   missingKeyspaces: z
     .array(z.string())
     .readonly()
     .optional()
-    .meta({ description: 'The keyspaces without replicas in it. Absent for a witness.' }),
+    .meta({ description: 'The keyspaces without replicas in the data centre. Absent for a witness.' }),
 });
 
 const memberSchema = z.object({
   id: z.string(),
   name: z.string(),
   address: z.string(),
-  state: z.enum(['alive', 'suspect', 'down']).meta({ description: "The answering node's opinion." }),
-  health: healthSchema.optional().meta({ description: 'Its own judgement. Absent if it is unresponsive.' }),
-  share: z.number().meta({ description: 'Its part of all replicas of the oldest keyspace, 0 to 1.' }),
-  copies: count.meta({ description: 'Replicas of partitions that it holds for this keyspace.' }),
+  state: z
+    .enum(['alive', 'suspect', 'down'])
+    .meta({ description: 'The state of the node, as seen by the answering node.' }),
+  health: healthSchema
+    .optional()
+    .meta({ description: 'The health that the node reports. Absent if the node is unresponsive.' }),
+  share: z.number().meta({ description: "The node's share of all replicas of the oldest keyspace, 0 to 1." }),
+  copies: count.meta({ description: 'The number of partitions of that keyspace of which the node holds a replica.' }),
   weight: z.number(),
   voter: z.boolean().meta({ description: 'True for a node that votes on the topology.' }),
   change: z
     .enum(['joining', 'leaving'])
     .optional()
-    .meta({ description: 'While it waits for its first share of the replicas, or gives them all away.' }),
+    .meta({ description: 'Present while the node waits for its first replicas, or gives all its replicas away.' }),
   rack: z.string().optional(),
   dataCentre: z.string().optional(),
-  generation: count.optional().meta({ description: 'Raised at every start; absent when it was not heard yet.' }),
-  indirect: z.literal(true).optional().meta({ description: 'The answering node has heard of it only through others.' }),
+  generation: count.optional().meta({
+    description: 'Increases at every start of the node. Absent until the answering node has heard from the node.',
+  }),
+  indirect: z
+    .literal(true)
+    .optional()
+    .meta({ description: 'The answering node has heard of this node only through other nodes.' }),
 });
 
 const handBackSchema = z.object({
@@ -129,12 +138,13 @@ export const keyspaceSchema = z.object({
   id: count,
   name: z.string(),
   replicas: count.meta({
-    description: 'N: distinct servers that hold each key. A lower number shows once the other replicas are given up.',
+    description:
+      'N: distinct servers that hold each key. After a decrease, the new number appears once the surplus replicas are removed.',
   }),
   dataCentres: z
     .record(z.string(), count)
     .optional()
-    .meta({ description: 'How many of them are in each data centre; absent: wherever the racks say.' }),
+    .meta({ description: 'The number of replicas in each data centre. Absent if replicas are placed by rack only.' }),
   mode: z.enum(['eventual', 'strong']),
   conflict: z.enum(['last-write-wins', 'siblings']),
   sloppy: z.boolean().meta({ description: 'If true, fallbacks may count in place of owners that are down.' }),
@@ -142,17 +152,17 @@ export const keyspaceSchema = z.object({
   writeLevel: z.enum(consistencyLevels),
   ttlMs: count.optional().meta({ description: 'Default time to live of values, in milliseconds.' }),
   compressed: z.boolean(),
-  changesKeptMs: count
-    .optional()
-    .meta({ description: 'How long it keeps its changes for watchers of prefixes; absent: not at all.' }),
-  since: count.meta({ description: 'The epoch of its last change.' }),
+  changesKeptMs: count.optional().meta({
+    description: 'How long the keyspace keeps changes for watchers of prefixes. Absent if it keeps no changes.',
+  }),
+  since: count.meta({ description: "The epoch of the keyspace's last change." }),
 });
 
 export const statusSchema = z.object({
   clusterId: z.string(),
   founding: z.string().meta({
     description:
-      'A UUID that changes when the cluster is bootstrapped anew on empty directories. All zero if its initial nodes drew none.',
+      'A UUID that changes when the cluster is bootstrapped anew on empty directories. All zero if its initial nodes created no bootstrap id.',
   }),
   id: z.string(),
   name: z.string(),
@@ -161,15 +171,14 @@ export const statusSchema = z.object({
   epoch: count,
   partitions: count,
   ready: z.boolean().meta({ description: 'True if the answering node serves requests.' }),
-  health: healthSchema.optional().meta({ description: "The answering node's judgement of itself." }),
+  health: healthSchema.optional().meta({ description: 'The health of the answering node.' }),
   insecure: z
     .literal(true)
     .optional()
     .meta({ description: 'Anyone who reaches the answering node may do everything: it was started with --insecure.' }),
   healingOff: z.string().optional().meta({ description: 'Why the answering node ignores its `--heal-after`.' }),
   certificateExpires: z.iso.datetime().optional().meta({
-    description:
-      "When the answering node's certificate or an authority above it expires; absent: it does not speak TLS.",
+    description: "When the answering node's certificate or an authority above it expires; absent without TLS.",
   }),
   expiring: z
     .array(
@@ -182,19 +191,21 @@ export const statusSchema = z.object({
     )
     .optional()
     .meta({
-      description: 'Tokens that expire soon, and such certificates that clients have shown to the answering node.',
+      description: 'Tokens that expire soon, and expiring client certificates that the answering node has seen.',
     }),
-  clockAheadMs: z.number().meta({ description: 'How far its timestamps are ahead of its wall clock.' }),
+  clockAheadMs: z
+    .number()
+    .meta({ description: "How far the answering node's timestamps are ahead of its wall clock." }),
   clockCorrectionMs: z.number().meta({
-    description: 'How far its corrected clock is ahead of its wall clock.',
+    description: "How far the answering node's corrected clock is ahead of its wall clock.",
   }),
   clockOffsets: z
     .array(
       z.object({
         member: z.string().meta({ description: 'Name of the node.' }),
-        offsetMs: z.number().meta({ description: "How far its wall clock is ahead of the answering node's." }),
+        offsetMs: z.number().meta({ description: "How far that node's wall clock is ahead of the answering node's." }),
         errorMs: z.number().nonnegative().meta({ description: 'The offset is accurate to within this time.' }),
-        ageMs: z.number().nonnegative().meta({ description: 'Since it was heard.' }),
+        ageMs: z.number().nonnegative().meta({ description: 'Time since the answering node last heard this clock.' }),
       }),
     )
     .meta({ description: 'One entry for each node whose clock is known.' }),
@@ -206,10 +217,14 @@ export const statusSchema = z.object({
     .meta({ description: 'The pairs of running nodes that cannot talk, by name. Absent if there are none.' }),
   canLose: z
     .object({
-      data: z.number().int().min(-1).meta({ description: 'Until some key has no replica left. -1: one has none now.' }),
+      data: z
+        .number()
+        .int()
+        .min(-1)
+        .meta({ description: 'Nodes that may fail while every key keeps a replica. -1: some key has no replica now.' }),
       availability: z.number().int().min(-1).meta({
         description:
-          "Until fewer than a majority of some key's replicas accept writes from one node. -1: fewer do now.",
+          "Nodes that may fail while a majority of every key's replicas accepts writes from one node. -1: some key lacks that majority now.",
       }),
       reads: z.number().int().min(-1).optional().meta({
         description: 'The same for reads, where full disks and broken links are ignored. Absent if it does not differ.',
@@ -218,7 +233,7 @@ export const statusSchema = z.object({
         .extend({
           crowded: z
             .array(z.object({ host: z.string(), nodes: z.number(), leave: z.array(z.string()) }))
-            .meta({ description: 'These servers, each with the nodes that must leave to mend it.' }),
+            .meta({ description: 'The affected servers, each with the nodes that must leave to fix the placement.' }),
           tooFew: z.literal(true).optional().meta({ description: 'The cluster first needs another server.' }),
         })
         .optional()
@@ -233,7 +248,7 @@ export const statusSchema = z.object({
         .optional()
         .meta({
           description:
-            'Keyspaces that would lose keys with one data centre, each with the replicas that would mend it.',
+            'Keyspaces that would lose keys with one data centre, each with the replicas that would prevent the loss.',
         }),
     })
     .meta({ description: 'How many more nodes may be lost, whichever they are.' }),
@@ -265,15 +280,16 @@ export const statusSchema = z.object({
     .optional()
     .meta({
       description:
-        'Milliseconds since it heard from a majority of the voters. It may not know which tokens were revoked since. ' +
-        'Absent: it hears from them.',
+        'Milliseconds since the answering node heard from a majority of the voters. The node may not know which tokens were revoked since. ' +
+        'Absent while the node is in contact with them.',
     }),
   disk: z
     .object({ free: count, total: count })
     .optional()
-    .meta({ description: 'Bytes of the disk that holds its data directory.' }),
+    .meta({ description: "Bytes of the disk that holds the node's data directory." }),
   diskFullForMs: z.number().nonnegative().optional().meta({
-    description: 'Milliseconds since it began to refuse writes because its disk is full; absent: it is not full.',
+    description:
+      'Milliseconds since the node began to refuse writes because its disk is full. Absent if the disk is not full.',
   }),
   repairDebt: z
     .object({
@@ -285,16 +301,16 @@ export const statusSchema = z.object({
     .optional()
     .meta({ description: 'The range whose last comparison with another owner is the oldest, and this owner.' }),
   caughtUp: z.boolean().meta({
-    description: 'True if it serves, and has the writes that it missed while it was down, paused or cut off.',
+    description: 'True if the node serves, and has the writes that it missed while it was down, paused or cut off.',
   }),
   purgeDebt: z
     .object({
       partition: count,
       keyspaceId: count,
-      member: z.string().meta({ description: 'Name of the node that holds it back.' }),
+      member: z.string().meta({ description: 'Name of the node that blocks the purge.' }),
       reason: z.string().meta({
         description:
-          'MEMBER_AWAY, HINTS_KEPT (it has hints from before the deletions), NOT_COMPARED (its replica still differs), or the code of its refusal.',
+          'MEMBER_AWAY, HINTS_KEPT (that node has hints from before the deletions), NOT_COMPARED (its replica still differs), or the code of its refusal.',
       }),
       ageMs: z.number().nonnegative(),
     })
@@ -304,7 +320,7 @@ export const statusSchema = z.object({
         'The range that has been unable to purge its tombstones for the longest time, as far as the answering node knows.',
     }),
   lostRanges: count.meta({
-    description: 'Ranges with corrupted data on its disk that are not restored from their other owners yet.',
+    description: "Ranges with corrupted data on the node's disk that are not restored from their other owners yet.",
   }),
   scrub: scrubStatusSchema.optional(),
   erasure: erasureSchema.optional(),
@@ -314,13 +330,13 @@ export const statusSchema = z.object({
   hints: z
     .array(
       z.object({
-        owner: z.string().meta({ description: 'Name of the node that they are for.' }),
-        count: count.meta({ description: 'Kept here now.' }),
-        bytes: count.meta({ description: 'Uncompressed, as they count towards the bound.' }),
+        owner: z.string().meta({ description: 'Name of the node that the hints are for.' }),
+        count: count.meta({ description: 'The number of hints kept now.' }),
+        bytes: count.meta({ description: 'The uncompressed bytes of the hints, which count towards the limit.' }),
         oldestAgeMs: z.number().nonnegative(),
-        replayed: count.meta({ description: 'Handed over since the answering node started.' }),
+        replayed: count.meta({ description: 'Hints delivered since the answering node started.' }),
         dropped: count.meta({
-          description: 'Refused, or removed before the owner had them, since then.',
+          description: 'Hints refused, or removed before delivery, since the answering node started.',
         }),
       }),
     )
@@ -329,7 +345,9 @@ export const statusSchema = z.object({
   work: z
     .object({
       processorDelayMs: count.meta({ description: 'How long work has recently waited for the CPU.' }),
-      limit: count.meta({ description: 'The work from which new requests wait, in keys.' }),
+      limit: count.meta({
+        description: 'The limit of work in progress, in keys. Beyond this limit, new requests wait.',
+      }),
       running: count.meta({ description: 'The work in progress, in keys.' }),
       waiting: count.meta({ description: 'Requests that wait to start.' }),
     })

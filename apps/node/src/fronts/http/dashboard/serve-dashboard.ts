@@ -32,7 +32,7 @@ export function serveDashboard({ starter, findFolder = findDashboard }: Dashboar
       throw error;
     });
     const file = files.get(name || 'index.html');
-    if (file === undefined) throw new Problem('NOT_FOUND', 'the dashboard has no such file; it begins at /ui/');
+    if (file === undefined) throw new Problem('NOT_FOUND', 'the dashboard has no such file; the dashboard is at /ui/');
     return file.contentType.startsWith('text/html') ? page(file, starter) : asset(file, req);
   };
 }

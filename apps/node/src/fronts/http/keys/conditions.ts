@@ -57,7 +57,7 @@ export function refuseTags({ headers }: IncomingMessage): void {
   if (text === undefined || text.trim() === '*') return;
   throw new Problem(
     'CONDITION_FAILED',
-    'what this request changes has no ETag, and If-Match names one; nothing was changed',
+    'If-Match names an ETag, but the target of this request has no ETag; nothing was changed',
   );
 }
 
@@ -99,6 +99,6 @@ function onlyVersion(text: string | undefined): Version | undefined {
 }
 
 function refuse(name: string, text: string): never {
-  const needed = 'is * or a list of entity tags, each in quotes as an ETag was answered';
+  const needed = 'must be * or a list of entity tags, each in quotes as in the ETag header';
   throw new Problem('INVALID_CONDITION', `${name} ${needed}, got ${JSON.stringify(text.slice(0, 80))}`);
 }

@@ -24,14 +24,14 @@ export function keyForm(key: Uint8Array, encoding: 'base64url' | undefined): Key
 
 /** @throws Problem INVALID_ENCODING, INVALID_PARAMETER */
 export function readKeyForm(key: unknown, encoding: unknown): Uint8Array {
-  if (typeof key !== 'string') throw new Problem('INVALID_ENCODING', `a key is text, got ${typeof key}`);
+  if (typeof key !== 'string') throw new Problem('INVALID_ENCODING', `the key must be a string, got ${typeof key}`);
   if (encoding === 'base64url') return decodeBase64url(key);
   if (encoding !== undefined) {
     const got = JSON.stringify(encoding)?.slice(0, 40);
-    throw new Problem('INVALID_PARAMETER', `encoding can be base64url, got ${got}`);
+    throw new Problem('INVALID_PARAMETER', `encoding must be base64url, got ${got}`);
   }
   if (!/\p{Surrogate}/u.test(key)) return new Uint8Array(Buffer.from(key));
-  throw new Problem('INVALID_ENCODING', 'a key given as text is well-formed, got half a surrogate pair');
+  throw new Problem('INVALID_ENCODING', 'the key must be well-formed Unicode, but has half a surrogate pair');
 }
 
 /** The bytes of a value, and its default content type. */
@@ -96,5 +96,5 @@ function base64Bytes(text: string): Uint8Array {
 }
 
 function invalid(got: string): Problem {
-  return new Problem('INVALID_VALUE', `a value is an object with one of json, text and base64, ${got}`);
+  return new Problem('INVALID_VALUE', `the value must be an object with exactly one of json, text and base64, ${got}`);
 }

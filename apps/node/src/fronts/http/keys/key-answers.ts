@@ -172,8 +172,8 @@ const siblingDetails: Partial<Record<NonNullable<PutResult['reason']>, string>> 
   'too-many-siblings':
     "the key's siblings must not exceed 32 values, or their limit in bytes: read them, and write one value with the context of that read",
   'write-too-old':
-    'if this write was made before, it may have been replaced or deleted and forgotten since: read the key, and write anew',
-  'invalid-context': 'the context names writes that nobody can have made yet',
+    'the write is too old to retry safely, because an earlier attempt may have been made and then replaced or deleted: read the key, and write anew',
+  'invalid-context': 'the context names writes that cannot exist yet: pass the context of a read unchanged',
   'context-full':
     "the key's context is full, because 256 nodes have written the key. It is trimmed once all nodes are up and run 0.11.0 or later: check `kv status`, then write again",
 };
@@ -269,9 +269,9 @@ const changeProblems = {
 } as const satisfies Record<Failure['reason'], ProblemCode>;
 
 const failureDetails: Readonly<Record<Failure['reason'], string>> = {
-  'too-few-replicas': 'too few can answer',
+  'too-few-replicas': 'too few owners can answer',
   deadline: 'the deadline passed',
-  busy: 'too many changes of the key wait here',
-  outbid: 'other changes kept overtaking it',
-  forgotten: 'too many changes came after it',
+  busy: 'too many changes of the key are waiting on this node',
+  outbid: 'concurrent changes kept overtaking this change',
+  forgotten: 'too many later changes have hidden the outcome of this change',
 };

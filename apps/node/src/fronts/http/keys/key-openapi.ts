@@ -25,7 +25,7 @@ const keyParameters: Parameters = [
     name: 'level',
     in: 'query',
     schema: { type: 'string', enum: [...consistencyLevels] },
-    description: 'How many replicas must answer, by name in place of a number. Not in strong keyspaces.',
+    description: 'The consistency level: a name for the number of replicas that must answer. Not in strong keyspaces.',
   },
   {
     name: 'sloppy',
@@ -80,7 +80,7 @@ const conditionParameters: Parameters = [
 ];
 
 const contextDescription =
-  'In a keyspace with siblings: which writes the client has seen now. If a write of this key sends this back, it ' +
+  'In a keyspace with siblings: identifies the writes that the client has seen. A write of this key that sends this context back ' +
   'replaces their values.';
 const contextHeaders = { 'KV-Context': { description: contextDescription, schema: text } };
 
@@ -204,7 +204,7 @@ export const describePut: DescribeRouteOptions = {
 
 export const describeDelete: DescribeRouteOptions = {
   summary: 'Delete a value',
-  description: `Deleting what is not there is a write like any other. ${notIdempotent}`,
+  description: `Deleting an absent key is an ordinary write. ${notIdempotent}`,
   operationId: 'deleteKey',
   tags: ['keys'],
   parameters: [...keyParameters, ...writeParameters],

@@ -83,7 +83,7 @@ function numberOf(parameters: ReadonlyMap<string, string>, name: string): number
   const text = parameters.get(name);
   if (text === undefined) return undefined;
   if (/^-?\d+(\.\d+)?$/.test(text) && Number.isFinite(Number(text))) return Number(text);
-  throw new Problem('INVALID_PARAMETER', `${name} is a number such as 1 or -2.5, got ${quote(text)}`);
+  throw new Problem('INVALID_PARAMETER', `${name} must be a number such as 1 or -2.5, got ${quote(text)}`);
 }
 
 /** Rejects a bound beyond the safe integers, because it would be silently rounded. */
@@ -96,7 +96,7 @@ function boundOf(parameters: ReadonlyMap<string, string>, name: string): number 
 function keyIn(segment: string, parameters: ReadonlyMap<string, string>): Uint8Array {
   const key = decodeKey(segment, encodingOf(parameters));
   if (key.length <= maxKeyBytes) return key;
-  throw new Problem('KEY_TOO_LONG', `a key has 1 to ${maxKeyBytes} bytes, got ${key.length}`);
+  throw new Problem('KEY_TOO_LONG', `the key must have 1 to ${maxKeyBytes} bytes, got ${key.length}`);
 }
 
 function readTarget(
@@ -140,7 +140,10 @@ function contextOf({ headers }: IncomingMessage): Uint8Array | undefined {
 export function readContext(text: string): Uint8Array {
   const bytes = Buffer.from(text, 'base64url');
   if (bytes.length > 0 && bytes.toString('base64url') === text) return bytes;
-  throw new Problem('INVALID_CONTEXT', 'a context is what a read of this key answered with: base64url, given once');
+  throw new Problem(
+    'INVALID_CONTEXT',
+    'the context must be the base64url text that a read of this key returned, given once',
+  );
 }
 
 /** The parameter `ttl`. @throws Problem INVALID_TTL */
@@ -150,16 +153,16 @@ function ttlOf(parameters: ReadonlyMap<string, string>): number | undefined {
 }
 
 const refusedInBodies: Readonly<Record<string, string>> = {
-  'content-encoding': 'values are stored as they come, without an encoding',
-  'content-range': 'a value is written as a whole',
-  'kv-deadline': 'only answers have it: give the time to live as ttl, such as 1h',
+  'content-encoding': 'values are stored as sent, without decoding',
+  'content-range': 'a value must be written as a whole',
+  'kv-deadline': 'only responses carry this header: give the time to live as ttl, such as 1h',
 };
 
 const refusedInWrites: Readonly<Record<string, string>> = {
   ...refusedInBodies,
   'idempotency-key':
-    'each request over HTTP is another write. Made once at the most, however often it is tried, is one with ' +
-    'If-Match in a strong keyspace, an atomic change, or one of the SDK, which gives a write its timestamp once',
+    'each request over HTTP is another write. To retry a write safely, use ' +
+    'If-Match in a strong keyspace, an atomic change, or the SDK',
 };
 
 const unconditional = 'the operations of a batch have no condition: write the key alone, in a strong keyspace';

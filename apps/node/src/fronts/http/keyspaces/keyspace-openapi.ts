@@ -46,17 +46,17 @@ export const creationSchema = z.strictObject({
 
 export const changesSchema = z.strictObject({
   replicas: replicas.meta({
-    description: `N, 1 to 7. Replicas are made or given up while the keyspace is used. ${orByCentre}`,
+    description: `N, 1 to 7. Replicas are added or removed while the keyspace is used. ${orByCentre}`,
   }),
   spread: z
     .boolean()
     .optional()
     .meta({ description: 'true divides a plain number of replicas among the data centres.' }),
-  mode: z.enum(['eventual', 'strong']).optional().meta({ description: 'It never changes. Another one is refused.' }),
+  mode: z.enum(['eventual', 'strong']).optional().meta({ description: 'The mode cannot be changed later.' }),
   conflict: z
     .enum(['last-write-wins', 'siblings'])
     .optional()
-    .meta({ description: 'It never changes. Another one is refused.' }),
+    .meta({ description: 'The conflict rule cannot be changed later.' }),
   ...settings,
   ttlMs: ttlMs.nullable().optional().meta({ description: 'null: for ever.' }),
   changesKeptMs: changesKeptMs.nullable().optional().meta({ description: 'null: keep no changes.' }),
@@ -73,7 +73,7 @@ const changeParameters: Parameters = [
     in: 'header',
     schema: { type: 'string', format: 'uuid' },
     description:
-      'A UUID of version 7, also in quotes, the same for every try: a change that was made is not made again. One that is older than the last 16 ' +
+      'A UUID of version 7, also in quotes, the same for every attempt, so that the change is made only once. A retry of a change older than the last 16 ' +
       'changes is refused as OPERATION_FORGOTTEN, with the outcome `unknown`: it may have been made.',
   },
 ];
@@ -87,15 +87,15 @@ const behindHeader = {
   },
 } as const;
 const notEverywhere =
-  'It is decided, and will not be undone; but some nodes that are not believed down did not confirm it in time. ' +
-  'Until they hear of it they serve what was before; asked again under the same idempotency key, the answer waits for them anew.';
+  'The change is final, but some nodes that are not believed down did not confirm it in time. ' +
+  'Until they learn of the change, they use the old settings. A retry with the same idempotency key waits for them again.';
 
 export const describeKeyspaces: DescribeRouteOptions = {
   summary: 'All keyspaces',
   operationId: 'listKeyspaces',
   tags: ['keyspaces'],
   responses: {
-    200: jsonAnswer('As of the epoch that this node knows.', keyspacesSchema),
+    200: jsonAnswer('The keyspaces, as of the epoch that this node knows.', keyspacesSchema),
     ...problemResponses([400, 503]),
   },
 };
@@ -105,18 +105,21 @@ export const describeKeyspace: DescribeRouteOptions = {
   operationId: 'getKeyspace',
   tags: ['keyspaces'],
   parameters: keyspaceParameter,
-  responses: { 200: jsonAnswer('As this node knows it.', keyspaceSchema), ...problemResponses([400, 404, 503]) },
+  responses: {
+    200: jsonAnswer('The keyspace, as this node knows it.', keyspaceSchema),
+    ...problemResponses([400, 404, 503]),
+  },
 };
 
 export const describeCreate: DescribeRouteOptions = {
-  summary: 'Make a keyspace',
-  description: 'Mode and conflict rule hold for ever. What is left out is as the defaults say.',
+  summary: 'Create a keyspace',
+  description: 'The mode and the conflict rule cannot be changed later. Omitted settings get their defaults.',
   operationId: 'createKeyspace',
   tags: ['keyspaces'],
   parameters: changeParameters,
   requestBody: bodyOf(creationSchema),
   responses: {
-    201: jsonAnswer('Every node that is not believed down knows it.', keyspaceSchema),
+    201: jsonAnswer('Every node that is not believed down knows the keyspace.', keyspaceSchema),
     202: { ...jsonAnswer(notEverywhere, keyspaceSchema), headers: behindHeader },
     ...problemResponses([400, 409, 412, 413, 503, 504]),
   },
@@ -129,14 +132,14 @@ export const describeAlter: DescribeRouteOptions = {
   parameters: changeParameters,
   requestBody: bodyOf(changesSchema),
   responses: {
-    200: jsonAnswer('As it is now, at every node that is not believed down.', keyspaceSchema),
+    200: jsonAnswer('The changed keyspace. Every node that is not believed down knows the change.', keyspaceSchema),
     202: { ...jsonAnswer(notEverywhere, keyspaceSchema), headers: behindHeader },
     ...problemResponses([400, 404, 409, 412, 413, 503, 504]),
   },
 };
 
 export const describeDrop: DescribeRouteOptions = {
-  summary: 'Drop a keyspace and erase all that is in it',
+  summary: 'Drop a keyspace and erase all its data',
   operationId: 'dropKeyspace',
   tags: ['keyspaces'],
   parameters: [
@@ -146,13 +149,13 @@ export const describeDrop: DescribeRouteOptions = {
       in: 'query',
       required: true,
       schema: { type: 'string' },
-      description: 'The name of the keyspace once more.',
+      description: 'The name of the keyspace again, as a confirmation.',
     },
   ],
   responses: {
-    204: { description: 'It is gone, at every node that is not believed down.' },
+    204: { description: 'The keyspace is dropped on every node that is not believed down.' },
     202: {
-      description: `${notEverywhere} What they acknowledge in the meantime is erased with the keyspace.`,
+      description: `${notEverywhere} Writes that they acknowledge in the meantime are erased with the keyspace.`,
       headers: behindHeader,
     },
     ...problemResponses([400, 404, 409, 412, 503, 504]),

@@ -77,7 +77,10 @@ export function addKeyspaceRoutes(app: Hono<{ Bindings: HttpBindings }>, depende
     const { path, timeoutMs, parameters } = readParameters(incoming, ['timeout', 'confirm']);
     const name = keyspaceOf(path);
     if (parameters.get('confirm') !== name) {
-      throw new Problem('CONFIRMATION_NEEDED', `this erases all that is in it: say so with ?confirm=${name}`);
+      throw new Problem(
+        'CONFIRMATION_NEEDED',
+        `dropping a keyspace erases all its data: confirm with ?confirm=${name}`,
+      );
     }
     const { behind } = await changed(dependencies, incoming, { kind: 'drop', name }, timeoutMs);
     return context.body(null, behind === undefined ? 204 : 202, { ...behind });
@@ -104,7 +107,7 @@ async function changed(
   const result = await new Promise<TopologyChangeResult>((resolve) =>
     entrance.changeKeyspace(dependencies.callerOf(incoming), request, resolve),
   );
-  const decided = requireDecided(result, entrance.topology, 'look at the keyspaces to find out');
+  const decided = requireDecided(result, entrance.topology, 'list the keyspaces to find out');
   return { topology: decided.topology, behind: behindHeader(decided) };
 }
 

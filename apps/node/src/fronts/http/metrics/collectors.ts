@@ -60,7 +60,7 @@ export function addGateMetrics(registry: Registry, gate: MeasuredGate): void {
   );
   addForEach(
     'kv_credential_lifetime_seconds',
-    'Seconds from its creation to its expiry.',
+    'Total lifetime of that token or certificate, in seconds.',
     ({ createdMs, expiresMs }) => expiresMs - createdMs,
   );
   const help = 'Connections and requests refused because of who sent them, by reason.';

@@ -7,10 +7,14 @@ type Measure = readonly [name: string, help: string, valueOf: (centre: DataCentr
 
 const measures: readonly Measure[] = [
   ['kv_data_centre_reachable', '1 if a node of the data centre is alive.', ({ reachable }) => Number(reachable)],
-  ['kv_data_centre_behind', '1 if it is unreachable, or known to lack writes.', ({ behind }) => Number(behind)],
+  [
+    'kv_data_centre_behind',
+    '1 if the data centre is unreachable, or known to lack writes.',
+    ({ behind }) => Number(behind),
+  ],
   [
     'kv_data_centre_waiting_writes',
-    'Writes that all nodes together keep as hints for it.',
+    'Writes that all nodes keep as hints for the data centre.',
     ({ waitingWrites }) => waitingWrites,
   ],
   [
@@ -20,7 +24,7 @@ const measures: readonly Measure[] = [
   ],
   [
     'kv_data_centre_complete_timestamp_seconds',
-    'The Unix time up to which it is known to hold all acknowledged writes.',
+    'The Unix time up to which the data centre holds all acknowledged writes.',
     ({ completeUntil }) => completeUntil && completeUntil / 1000,
   ],
 ];

@@ -65,12 +65,12 @@ const storageMetrics: Readonly<Record<StorageField, MetricName & { readonly tota
   },
   cacheBytes: { name: 'kv_storage_cache_bytes', help: 'Bytes in the block cache.' },
   cacheHits: { name: 'kv_storage_cache_hits_total', help: 'Look-ups that the block cache answered.', total: true },
-  cacheMisses: { name: 'kv_storage_cache_misses_total', help: 'Look-ups that it did not.', total: true },
+  cacheMisses: { name: 'kv_storage_cache_misses_total', help: 'Look-ups that missed the block cache.', total: true },
   readsInFlight: { name: 'kv_storage_reads_in_flight', help: 'Reads that the disk is working on.' },
   readsWaiting: { name: 'kv_storage_reads_waiting', help: 'Reads that wait for their turn at the disk.' },
   diskReads: {
     name: 'kv_storage_disk_reads_total',
-    help: 'Reads that went to the disk beside the requests.',
+    help: 'Asynchronous reads from the disk.',
     total: true,
   },
   droppedReads: {
@@ -83,12 +83,12 @@ const storageMetrics: Readonly<Record<StorageField, MetricName & { readonly tota
   loggedBytes: { name: 'kv_storage_logged_bytes_total', help: 'Bytes written to the commit log.', total: true },
   flushedBytes: { name: 'kv_storage_flushed_bytes_total', help: 'Bytes written by flushes.', total: true },
   compactedBytes: { name: 'kv_storage_compacted_bytes_total', help: 'Bytes written by compactions.', total: true },
-  slowdowns: { name: 'kv_storage_slowdowns_total', help: 'Groups that back-pressure delayed.', total: true },
-  stops: { name: 'kv_storage_stops_total', help: 'Groups that back-pressure stopped.', total: true },
+  slowdowns: { name: 'kv_storage_slowdowns_total', help: 'Write groups delayed by back-pressure.', total: true },
+  stops: { name: 'kv_storage_stops_total', help: 'Write groups stopped by back-pressure.', total: true },
   writeAmplification: { name: 'kv_storage_write_amplification', help: 'Bytes written, divided by bytes acknowledged.' },
   spaceAmplification: {
     name: 'kv_storage_space_amplification',
-    help: 'Bytes on disk, divided by the bytes of live data, at most.',
+    help: 'Upper bound of bytes on disk per byte of live data.',
   },
 };
 
@@ -201,7 +201,7 @@ export class NodeMetrics {
       help: "How far the corrected clock is ahead of this node's wall clock.",
       registers,
     });
-    const help = 'Nodes of the cluster by what this node believes of them.';
+    const help = 'Nodes of the cluster by state, as this node sees them.';
     this.#members = new Gauge({ name: 'kv_members', help, labelNames: ['state'], registers });
     this.#membersWanted = new Gauge({
       name: 'kv_members_wanted',

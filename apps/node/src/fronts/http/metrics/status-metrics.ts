@@ -16,7 +16,7 @@ export function addHealthMetrics(registry: Registry): (status: NodeStatus) => vo
   const slow = new Gauge({ name: 'kv_disk_slow', help: '1 while the disk of this node answers slowly.', registers });
   const losable = new Gauge({
     name: 'kv_can_lose_members',
-    help: 'Nodes that may still fail before some key loses its last replica (data) or its majority (availability). -1: it has.',
+    help: 'Nodes that may still fail before some key loses its last replica (data) or its majority (availability). -1: already lost.',
     labelNames: ['keeping'],
     registers,
   });
@@ -92,7 +92,7 @@ export function addWorkMetrics(registry: Registry): (status: NodeStatus) => void
   const gauge = (name: string, help: string): Gauge => new Gauge({ name, help, registers: [registry] });
   const overloaded = gauge('kv_overloaded', '1 while this node lacks CPU time.');
   const delay = gauge('kv_processor_delay_seconds', 'How long work has recently waited for the CPU.');
-  const limit = gauge('kv_work_limit', 'The work in progress from which new requests wait.');
+  const limit = gauge('kv_work_limit', 'The limit of work in progress; beyond it, requests wait.');
   const running = gauge('kv_work_running', 'The work of the requests in progress here.');
   const waiting = gauge(
     'kv_requests_waiting',

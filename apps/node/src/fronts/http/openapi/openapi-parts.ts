@@ -7,7 +7,7 @@ export type Responses = NonNullable<DescribeRouteOptions['responses']>;
 export type Parameters = NonNullable<DescribeRouteOptions['parameters']>;
 
 const retryAfter = {
-  'Retry-After': { description: 'Seconds after which it is worth another try.', schema: { type: 'integer' as const } },
+  'Retry-After': { description: 'Seconds to wait before a retry.', schema: { type: 'integer' as const } },
 };
 
 export const timeoutParameter: Parameters[number] = {

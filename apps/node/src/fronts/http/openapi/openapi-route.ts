@@ -45,7 +45,11 @@ const receiptSchema = {
     },
     epoch: count,
     needed: count,
-    got: { ...count, description: 'Distinct servers that counted; of what was refused before it was sent, those up.' },
+    got: {
+      ...count,
+      description:
+        'Distinct servers that counted towards the quorum. If the request was refused before it was sent: the servers that were up.',
+    },
     replicas: { type: 'array', items: replicaSchema },
     repairs: {
       type: 'object',
@@ -53,8 +57,12 @@ const receiptSchema = {
       properties: {
         sent: count,
         acknowledged: count,
-        needed: { ...count, description: 'Owners that had to hold what was read before it was answered.' },
-        held: { ...count, description: 'Owners known to hold it; below `needed` a later read may go behind it.' },
+        needed: { ...count, description: 'Owners that had to hold the returned version before the read was answered.' },
+        held: {
+          ...count,
+          description:
+            'Owners known to hold the returned version. If fewer than `needed`, a later read may return an older version.',
+        },
       },
     },
   },

@@ -84,7 +84,7 @@ export function discardRest(incoming: IncomingMessage): void {
 }
 
 export function tooLarge(maxBytes: number): Problem {
-  return new Problem('VALUE_TOO_LARGE', `the body has at most ${maxBytes} bytes`, { members: { maxBytes } });
+  return new Problem('VALUE_TOO_LARGE', `the body must not exceed ${maxBytes} bytes`, { members: { maxBytes } });
 }
 
 /** JSON text and its parsed value. */

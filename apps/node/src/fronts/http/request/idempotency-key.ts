@@ -20,5 +20,5 @@ export function operationIn(incoming: IncomingMessage): Version | undefined {
   if (id === undefined) return undefined;
   const ms = changeIdMs(id);
   if (ms !== undefined) return { ms, counter: 0, actor: id.replaceAll('-', '') };
-  throw new Problem('INVALID_PARAMETER', 'an Idempotency-Key is a UUID of version 7');
+  throw new Problem('INVALID_PARAMETER', 'Idempotency-Key must be a UUID of version 7');
 }

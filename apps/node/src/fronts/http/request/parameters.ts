@@ -30,7 +30,7 @@ export function checkParameterNames(parameters: ReadonlyMap<string, string>, kno
 export function encodingOf(parameters: ReadonlyMap<string, string>): 'base64url' | undefined {
   const encoding = parameters.get('encoding');
   if (encoding === undefined || encoding === 'base64url') return encoding;
-  throw new Problem('INVALID_PARAMETER', `encoding can be base64url, got ${JSON.stringify(encoding)}`);
+  throw new Problem('INVALID_PARAMETER', `encoding must be base64url, got ${JSON.stringify(encoding)}`);
 }
 
 /** @throws Problem */
@@ -64,7 +64,7 @@ export function timeoutOf(parameters: ReadonlyMap<string, string>): number | und
   if (text === undefined) return undefined;
   const timeoutMs = parseDuration(text);
   if (timeoutMs >= 1 && timeoutMs <= maxTimeoutMs) return timeoutMs;
-  const needed = `timeout is a whole number of ms, s or m, 1 to ${maxTimeoutMs} ms`;
+  const needed = `timeout must be a whole number of ms, s or m, 1 to ${maxTimeoutMs} ms`;
   throw new Problem('INVALID_PARAMETER', `${needed}, got ${quote(text)}`);
 }
 

@@ -23,7 +23,7 @@ describe('parseRequestTarget', () => {
   });
 
   it.each(['*', 'x', '/a#b', '/a\\b', ''])('refuses %j', (target) => {
-    expect(() => parseRequestTarget(target)).toThrow(/a path starts with a slash/);
+    expect(() => parseRequestTarget(target)).toThrow(/the path must start with a slash/);
   });
 
   it('refuses a parameter given twice', () => {

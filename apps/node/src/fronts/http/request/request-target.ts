@@ -18,7 +18,10 @@ export function parseRequestTarget(target: string): RequestTarget {
   const question = origin.indexOf('?');
   const path = question < 0 ? origin : origin.slice(0, question);
   if (!path.startsWith('/') || /[#\\]/.test(path)) {
-    throw new Problem('INVALID_TARGET', 'a path starts with a slash, and # and \\ in it are written %23 and %5C');
+    throw new Problem(
+      'INVALID_TARGET',
+      'the path must start with a slash, and # and \\ must be written as %23 and %5C',
+    );
   }
   const query = question < 0 ? '' : origin.slice(question + 1);
   return { path, parameters: query === '' ? noParameters : parseParameters(query), query };
@@ -69,9 +72,9 @@ function decodeKeyspace(segment: string): string {
  * @throws Problem KEY_EMPTY, INVALID_ENCODING
  */
 export function decodeKey(segment: string, encoding: string | undefined): Uint8Array {
-  if (segment === '') throw new Problem('KEY_EMPTY', 'a key has 1 to 4096 bytes, got none');
+  if (segment === '') throw new Problem('KEY_EMPTY', 'the key must have 1 to 4096 bytes, got none');
   if (segment.includes('/')) {
-    const detail = 'a slash in a key is written %2F; if a proxy decodes that, use ?encoding=base64url';
+    const detail = 'a slash in a key must be written %2F; if a proxy decodes that, use ?encoding=base64url';
     throw new Problem('INVALID_ENCODING', detail);
   }
   if (encoding === 'base64url') return decodeBase64url(segment);
@@ -103,7 +106,7 @@ function percentDecode(text: string): Uint8Array {
   if (/%(?![0-9A-Fa-f]{2})/.test(text)) {
     throw new Problem(
       'INVALID_ENCODING',
-      'a percent sign must be followed by two hexadecimal digits; itself it is %25',
+      'a percent sign must be followed by two hexadecimal digits; write a literal percent sign as %25',
     );
   }
   const latin1 = text.replaceAll(/%([0-9A-Fa-f]{2})/g, (_, hex: string) =>
@@ -121,7 +124,7 @@ function latin1Bytes(text: string): Uint8Array {
 function decodeUtf8(bytes: Uint8Array, what: string): string {
   const text = decodeText(bytes);
   if (text !== undefined) return text;
-  const detail = `a ${what} is percent-encoded UTF-8; a key of other bytes needs ?encoding=base64url`;
+  const detail = `the ${what} must be percent-encoded UTF-8; a key of other bytes needs ?encoding=base64url`;
   throw new Problem('INVALID_ENCODING', detail);
 }
 

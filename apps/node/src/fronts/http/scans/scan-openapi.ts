@@ -14,10 +14,11 @@ export const keyProperties = {
 export const valueProperties = {
   contentType: text,
   length: { ...count, description: 'Bytes of the value.' },
-  deadline: { ...text, format: 'date-time', description: 'When its time to live ends; absent if never.' },
+  deadline: { ...text, format: 'date-time', description: 'When the value expires. Absent if it never expires.' },
   value: {
     type: 'object' as const,
-    description: 'Exactly one of the three, by the content type; what is not what that says is `base64`.',
+    description:
+      'Exactly one of `json`, `text` and `base64`, by the content type. A value that does not match its content type is `base64`.',
     minProperties: 1,
     maxProperties: 1,
     additionalProperties: false,
@@ -39,14 +40,14 @@ export const describeScan: DescribeRouteOptions = {
   summary: 'List keys and values',
   description:
     'In the given `order`, or else partition by partition. ' +
-    'A key that is there all the time comes exactly once over the pages; there is no snapshot. A ' +
+    'A key that exists throughout the scan appears exactly once; there is no snapshot. A ' +
     'page may hold less than `limit`, or nothing, and there is more as long as there is a `cursor`. In a strong keyspace each ' +
     'item is what a read of its key at that moment would answer; `r` and `level` are refused there.',
   operationId: 'scanKeys',
   tags: ['keys'],
   parameters: [
     { name: 'keyspace', in: 'path', required: true, schema: text, description: 'Name of the keyspace.' },
-    keyBound('prefix', 'Only keys that begin so.'),
+    keyBound('prefix', 'Only keys that have this prefix.'),
     keyBound('gt', 'Only keys after this one, in byte order.'),
     keyBound('gte', 'Only this key and those after it.'),
     keyBound('lt', 'Only keys before this one.'),
@@ -63,13 +64,13 @@ export const describeScan: DescribeRouteOptions = {
       name: 'limit',
       in: 'query',
       schema: { type: 'integer', minimum: 1, maximum: 1000, default: 100 },
-      description: 'Items at most. A page also ends at about 1 MiB of values, and after a second.',
+      description: 'The maximum number of items. A page also ends at about 1 MiB of values, and after a second.',
     },
     {
       name: 'cursor',
       in: 'query',
       schema: text,
-      description: 'From the page before, with the same prefix, range and order.',
+      description: 'The cursor of the previous page. Use the same prefix, range and order.',
     },
     {
       name: 'values',
@@ -124,7 +125,7 @@ export const describeScan: DescribeRouteOptions = {
                   },
                 },
               },
-              cursor: { ...text, description: 'Where the next page goes on; absent at the end.' },
+              cursor: { ...text, description: 'The cursor for the next page. Absent on the last page.' },
             },
           },
         },

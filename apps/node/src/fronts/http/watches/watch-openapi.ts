@@ -59,7 +59,7 @@ export const describeChanges: DescribeRouteOptions = {
       name: 'prefix',
       in: 'query',
       schema: text,
-      description: 'Only keys that begin so. UTF-8, or as `encoding` says.',
+      description: 'Only keys that have this prefix. UTF-8, or as `encoding` says.',
     },
     {
       name: 'cursor',
