@@ -1,7 +1,6 @@
-/** The tables in docs/ name every fault, check and planted bug that there is. */
+/** The tables in docs/ name every fault and every check that there is. */
 import { readdirSync, readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
-import { plantedBugs } from './planted-bugs/all-planted-bugs.ts';
 import { faultKinds } from './world/kernel/fault-log.ts';
 
 const source = new URL('.', import.meta.url);
@@ -9,7 +8,7 @@ const files = readdirSync(source, { recursive: true, encoding: 'utf8' }).filter(
   /(?<!\.test)\.ts$/.test(path),
 );
 const checks = files.flatMap((path) =>
-  [...readFileSync(new URL(path, source), 'utf8').matchAll(/(?:check: |#violated\()'([a-z-]+)'/g)].map(
+  [...readFileSync(new URL(path, source), 'utf8').matchAll(/(?:check: |this\.#?violated\()'([a-z-]+)'/g)].map(
     ([, name]) => name!,
   ),
 );
@@ -19,10 +18,6 @@ const docs = ['scenarios', 'checks']
   .join('\n');
 
 describe('the documentation', () => {
-  it.each(plantedBugs)('tells what $name does', ({ name, wrong }) => {
-    expect(docs).toMatch(new RegExp(`\\| \`${name}\` +\\| ${wrong} +\\|`));
-  });
-
   it.each(faultKinds)('tells what %s is', (kind) => {
     expect(docs).toContain(`\`${kind}\``);
   });

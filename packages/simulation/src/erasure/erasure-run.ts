@@ -4,21 +4,16 @@
  */
 import type { ClusterNode, TopologyChangeResult } from '@kv/cluster-node';
 import type { TopologyState } from '@kv/wire';
-import { SimulatedCluster } from '../cluster/simulated-cluster.ts';
 import type { SimulatedNode } from '../cluster/simulated-node.ts';
-import type { KeyspaceHistory, StoredCopy, Violation } from '../history/history.ts';
-import { configOf } from '../options/keyspace-options.ts';
+import type { StoredCopy } from '../history/history.ts';
 import { beginCause } from '../overload/causes.ts';
-import type { FaultEpisode } from '../scenario/fault-plan.ts';
+import { ClusterRun } from '../scenario/cluster-run.ts';
 import { limits } from '../scenario/limits.ts';
-import type { ScenarioOptions } from '../scenario/options.ts';
 import type { OperationCounts } from '../scenario/recorder.ts';
 import type { SeedSettings } from '../scenario/simulation.ts';
 import { awaitWithin, runUntil } from '../scenario/waits.ts';
 import { processCrash, totalPowerLoss } from '../world/disk/crash.ts';
-import { SeededRandom } from '../world/kernel/seeded-random.ts';
 import { startOfTimeMs } from '../world/kernel/wall-clock.ts';
-import { World } from '../world/world.ts';
 import { drawErasure, type Incident } from './draw.ts';
 import { MarkedValues } from './marked-values.ts';
 import { deadBefore, findOnDisks } from './search-disks.ts';
@@ -28,39 +23,20 @@ const maxPassMs = 120_000;
 const maxIncidentMs = 15_000;
 const hourMs = 3_600_000;
 
-export class ErasureRun {
-  readonly world: World;
-  readonly options: ScenarioOptions;
-  readonly violations: Violation[] = [];
-  readonly plan: readonly FaultEpisode[] = [];
-  readonly histories: readonly KeyspaceHistory[] = [];
+export class ErasureRun extends ClusterRun {
   readonly #incidents: readonly Incident[];
-  readonly #random: SeededRandom;
-  readonly #cluster: SimulatedCluster;
   readonly #values: MarkedValues;
   /** The node that the present incident has cut off. */
   #cutOff: SimulatedNode | undefined;
   /** The number of values that the last search for a claim looked for. */
   #searched = 0;
 
-  constructor({ seed, bug, slowdown, onTrace }: SeedSettings) {
-    const { options, incidents } = drawErasure(seed);
-    this.#random = new SeededRandom(`${seed}/scenario`);
+  constructor(settings: SeedSettings) {
+    const { options, incidents } = drawErasure(settings.seed);
+    super(settings, options);
     this.#incidents = incidents;
-    this.world = new World({ seed, network: options.network, onTrace });
-    this.options = options;
-    this.#cluster = new SimulatedCluster(this.world, {
-      options: options.cluster,
-      keyspaces: options.keyspaces.map(configOf),
-      disk: options.disk,
-      clockSpreadMs: 0,
-      slowdown,
-      replacements: bug ?? {},
-      random: this.#random.fork('cluster'),
-      failed: (message) => this.#violated('node-failed', message),
-    });
     this.#values = new MarkedValues({
-      random: this.#random.fork('values'),
+      random: this.random.fork('values'),
       anyNode: () => this.#anyNode(),
       clockMs: () => this.#clockMs(),
     });
@@ -71,12 +47,8 @@ export class ErasureRun {
     return { counts: { operations, succeeded, begunDuringFaults: operations, succeededDuringFaults: succeeded } };
   }
 
-  get #nodes(): SimulatedNode[] {
-    return [...this.#cluster.nodes.values()];
-  }
-
   async run(): Promise<StoredCopy[]> {
-    for (const node of this.#nodes) node.start(true);
+    for (const node of this.nodes) node.start(true);
     await this.#untilCalm();
     this.#watchClaims();
     for (const [index, incident] of this.#incidents.entries()) {
@@ -89,7 +61,7 @@ export class ErasureRun {
     );
     const [first] = lost.flat();
     if (first !== undefined)
-      this.#violated('erasure-spares-values', `${first.key} in ${first.keyspace} has lost its value`);
+      this.violated('erasure-spares-values', `${first.key} in ${first.keyspace} has lost its value`);
     return [];
   }
 
@@ -103,8 +75,8 @@ export class ErasureRun {
     await this.#await(Promise.all([values.thinOut(0.4), drop()]));
     const dead = values.all.filter(({ died }) => died !== undefined);
     const id = this.#anyNode().erasure.request();
-    const isServed = (): boolean => this.#nodes.some(({ node }) => (node?.erasure.status().completedId ?? 0) >= id);
-    await this.#poll(this.#random.logBetween(20, maxIncidentMs), isServed);
+    const isServed = (): boolean => this.nodes.some(({ node }) => (node?.erasure.status().completedId ?? 0) >= id);
+    await this.#poll(this.random.logBetween(20, maxIncidentMs), isServed);
     if (isServed()) this.#search('erases-on-request', `a request during the ${incident} was served`, dead);
     await end();
     await this.#untilCalm();
@@ -112,28 +84,28 @@ export class ErasureRun {
     if (incident === 'blackout' && !isServed()) this.#anyNode().erasure.request();
     if (await this.#poll(maxPassMs, isServed))
       this.#search('erases-on-request', `a request was served after the ${incident}`, dead);
-    else this.#violated('erasure-ends', `after the ${incident}: ${JSON.stringify(this.#anyNode().erasure.status())}`);
-    if (this.#random.chance(0.25)) await this.#blackout();
+    else this.violated('erasure-ends', `after the ${incident}: ${JSON.stringify(this.#anyNode().erasure.status())}`);
+    if (this.random.chance(0.25)) await this.#blackout();
   }
 
   /** Resolves to the function that ends the incident. */
   async #begin(incident: Incident): Promise<() => unknown> {
     const { world } = this;
-    const victim = this.#random.pick(this.#nodes);
+    const victim = this.random.pick(this.nodes);
     switch (incident) {
       case 'blackout':
         return () => this.#blackout();
       case 'crash':
       case 'late-hints':
         world.faults.fired('crash');
-        victim.crash(this.#random.pick([processCrash, totalPowerLoss]));
+        victim.crash(this.random.pick([processCrash, totalPowerLoss]));
         return () => {
           // No hint is delivered while a backup holds the writes.
-          if (incident === 'late-hints') for (const { node } of this.#nodes) void node?.copies.hold(maxIncidentMs);
+          if (incident === 'late-hints') for (const { node } of this.nodes) void node?.copies.hold(maxIncidentMs);
           victim.start();
         };
       case 'partition': {
-        const heal = beginCause({ kind: 'partition' }, world, this.#nodes, victim);
+        const heal = beginCause({ kind: 'partition' }, world, this.nodes, victim);
         this.#cutOff = victim;
         return () => {
           this.#cutOff = undefined;
@@ -149,17 +121,17 @@ export class ErasureRun {
         await this.#change((node, done) => node.split(2 * node.topology.state.partitions, limits.ready, done));
         return this.#begin('join');
       case 'join': {
-        const member = this.#cluster.drawMember();
+        const member = this.cluster.drawMember();
         const topology = await this.#change((node, done) =>
           node.changeMembers({ kind: 'join', member }, limits.ready, done),
         );
-        this.#cluster.recruit(member).join(topology);
+        this.cluster.recruit(member).join(topology);
         return () => undefined;
       }
       case 'wrong-clock':
-        return this.#setClocks([victim], this.#random.pick([-1, 1]) * this.#random.logBetween(2000, 100 * hourMs));
+        return this.#setClocks([victim], this.random.pick([-1, 1]) * this.random.logBetween(2000, 100 * hourMs));
       case 'clocks-ahead': {
-        const setBack = this.#setClocks(this.#nodes, this.#random.logBetween(60_000, hourMs / 2));
+        const setBack = this.#setClocks(this.nodes, this.random.logBetween(60_000, hourMs / 2));
         // The nodes believe the new time once they have heard it from each other.
         await world.run(3000);
         return setBack;
@@ -179,8 +151,8 @@ export class ErasureRun {
   /** A removal that was not synced brings its file back, so the claims are checked again. */
   async #blackout(): Promise<void> {
     this.world.faults.fired('crash');
-    for (const node of this.#nodes) node.crash(totalPowerLoss);
-    for (const node of this.#nodes) node.start();
+    for (const node of this.nodes) node.crash(totalPowerLoss);
+    for (const node of this.nodes) node.start();
     this.#searched = 0;
     await this.#untilCalm();
   }
@@ -196,7 +168,7 @@ export class ErasureRun {
   }
 
   #watchClaims(): void {
-    const momentMs = Math.max(0, ...this.#nodes.map(({ node }) => node?.erasure.status().erasedUpToMs ?? 0));
+    const momentMs = Math.max(0, ...this.nodes.map(({ node }) => node?.erasure.status().erasedUpToMs ?? 0));
     const claimed = deadBefore(this.#values.all, momentMs);
     if (claimed.length !== this.#searched) {
       this.#search(
@@ -210,18 +182,18 @@ export class ErasureRun {
   }
 
   #search(check: string, claim: string, values: Parameters<typeof findOnDisks>[1]): void {
-    const found = findOnDisks(this.#nodes, values);
-    if (found !== undefined) this.#violated(check, `${claim}, but ${found}`);
+    const found = findOnDisks(this.nodes, values);
+    if (found !== undefined) this.violated(check, `${claim}, but ${found}`);
   }
 
   /** The true time, unless all clocks are ahead of it: then no node can know it. */
   #clockMs(): number {
-    const aheadMs = Math.min(...this.#nodes.map(({ machine }) => machine.wallClock.aheadMs));
+    const aheadMs = Math.min(...this.nodes.map(({ machine }) => machine.wallClock.aheadMs));
     return startOfTimeMs + this.world.now + Math.max(0, aheadMs);
   }
 
   #anyNode(): ClusterNode {
-    return running(this.#random.pick(this.#nodes.filter((node) => node.ready && node !== this.#cutOff)));
+    return running(this.random.pick(this.nodes.filter((node) => node.ready && node !== this.#cutOff)));
   }
 
   async #change(
@@ -233,10 +205,10 @@ export class ErasureRun {
   }
 
   async #untilCalm(): Promise<void> {
-    await runUntil(this.world, 'the nodes were not ready', limits.ready, () => this.#cluster.ready);
+    await runUntil(this.world, 'the nodes were not ready', limits.ready, () => this.cluster.ready);
     const seesAll = ({ node }: SimulatedNode): boolean =>
       node?.members.every(({ state }) => state === 'alive') === true;
-    const isCalm = await this.#poll(limits.moved, () => this.#cluster.isStill && this.#nodes.every(seesAll));
+    const isCalm = await this.#poll(limits.moved, () => this.cluster.isStill && this.nodes.every(seesAll));
     if (!isCalm) throw new Error('the nodes did not meet, or the moves did not end');
   }
 
@@ -247,8 +219,8 @@ export class ErasureRun {
     return isSo();
   }
 
-  #violated(check: string, message: string): void {
-    if (!this.violations.some((each) => each.check === check)) this.violations.push({ check, operations: [], message });
+  protected override violated(check: string, message: string): void {
+    if (!this.violations.some((each) => each.check === check)) super.violated(check, message);
   }
 
   #await<Result>(promise: Promise<Result>): Promise<Result> {

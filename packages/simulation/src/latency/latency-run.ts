@@ -4,19 +4,14 @@
  */
 import { connectWith } from '@kv/client-sdk/core';
 import { sdkPorts } from '../cluster/sdk-ports.ts';
-import { SimulatedCluster } from '../cluster/simulated-cluster.ts';
 import type { SimulatedNode } from '../cluster/simulated-node.ts';
-import type { KeyspaceHistory, StoredCopy, Violation } from '../history/history.ts';
-import { configOf } from '../options/keyspace-options.ts';
+import type { StoredCopy } from '../history/history.ts';
 import { beginCause } from '../overload/causes.ts';
-import type { FaultEpisode } from '../scenario/fault-plan.ts';
+import { ClusterRun } from '../scenario/cluster-run.ts';
 import { limits } from '../scenario/limits.ts';
-import type { ScenarioOptions } from '../scenario/options.ts';
 import type { OperationCounts } from '../scenario/recorder.ts';
 import type { SeedSettings } from '../scenario/simulation.ts';
 import { awaitWithin, runUntil } from '../scenario/waits.ts';
-import { SeededRandom } from '../world/kernel/seeded-random.ts';
-import { World } from '../world/world.ts';
 import {
   checkExtraRequests,
   checkLatencies,
@@ -55,16 +50,9 @@ const durationsMs = { warmUp: 2000, healthy: 5000, fault: 12_000, settle: 2000, 
 const overload = { callers: 128, cpus: { kind: 'slow-processor', nodes: 'all', factor: 100 } } as const;
 const slowCallsShown = 10;
 
-export class LatencyRun {
-  readonly world: World;
-  readonly options: ScenarioOptions;
-  readonly violations: Violation[] = [];
-  readonly plan: readonly FaultEpisode[] = [];
-  readonly histories: readonly KeyspaceHistory[] = [];
+export class LatencyRun extends ClusterRun {
   readonly #setup: LatencySetup;
   readonly #bug: SeedSettings['bug'];
-  readonly #random: SeededRandom;
-  readonly #cluster: SimulatedCluster;
   readonly #distances: Distances;
   readonly #meter: RequestMeter;
   readonly #pinnedTo: string;
@@ -75,30 +63,20 @@ export class LatencyRun {
   #slowest: readonly SlowCall[] = [];
   #extra: ExtraRequests = {};
 
-  constructor({ seed, bug, slowdown = 1, onTrace }: SeedSettings) {
-    const random = new SeededRandom(`${seed}/scenario`);
-    const setup = drawLatency(seed);
-    const options = latencyOptions(seed, setup);
-    const operationsUnderWay = (): number => this.#workload?.underWay ?? 0;
-    this.world = new World({ seed, network: options.network, operationsUnderWay, onTrace });
-    this.options = options;
-    this.#setup = setup;
-    this.#bug = bug;
-    this.#random = random;
-    this.#cluster = new SimulatedCluster(this.world, {
-      options: options.cluster,
-      keyspaces: options.keyspaces.map(configOf),
-      disk: options.disk,
-      clockSpreadMs: 0,
-      slowdown,
-      replacements: bug ?? {},
-      random: random.fork('cluster'),
-      failed: (message) => this.violations.push({ check: 'node-failed', operations: [], message }),
+  constructor(settings: SeedSettings) {
+    const setup = drawLatency(settings.seed);
+    super(settings, latencyOptions(settings.seed, setup), {
+      operationsUnderWay: () => this.#workload?.underWay ?? 0,
+      slowdown: settings.slowdown ?? 1,
     });
-    const { addresses } = this.#cluster;
+    this.#setup = setup;
+    this.#bug = settings.bug;
+    const { addresses } = this.cluster;
     this.#distances = new Distances(this.world.network, setup, addresses);
-    this.#meter = new RequestMeter(this.world, this.#cluster, options.keyspaces);
-    this.#pinnedTo = random.fork('pinned').pick(this.#nearby.filter((address) => address !== addresses[setup.victim]));
+    this.#meter = new RequestMeter(this.world, this.cluster, this.options.keyspaces);
+    this.#pinnedTo = this.random
+      .fork('pinned')
+      .pick(this.#nearby.filter((address) => address !== addresses[setup.victim]));
   }
 
   get recorder(): { readonly counts: OperationCounts } {
@@ -118,15 +96,15 @@ export class LatencyRun {
 
   /** The addresses of the nodes in the clients' data centre. */
   get #nearby(): string[] {
-    return this.#cluster.addresses.filter((_, index) => !isRemote(this.#setup, index));
+    return this.cluster.addresses.filter((_, index) => !isRemote(this.#setup, index));
   }
 
   async run(): Promise<StoredCopy[]> {
     const { world } = this;
-    const nodes = [...this.#cluster.nodes.values()];
+    const nodes = [...this.cluster.nodes.values()];
     const victim = nodes[this.#setup.victim] as SimulatedNode;
     for (const node of nodes) node.start(true);
-    await runUntil(world, 'the nodes were not ready', limits.ready, () => this.#cluster.ready);
+    await runUntil(world, 'the nodes were not ready', limits.ready, () => this.cluster.ready);
     const workload = await this.#connect();
     await this.#await('the keys were not written', workload.fill());
     await this.#lightLoad(workload, durationsMs.warmUp);
@@ -161,10 +139,10 @@ export class LatencyRun {
 
   async #connect(): Promise<Workload> {
     const { world } = this;
-    const random = this.#random;
+    const random = this.random;
     const machine = world.machine('sdk');
     machine.start();
-    const ports = sdkPorts(world, this.#cluster, machine, random.fork('sdk'));
+    const ports = sdkPorts(world, this.cluster, machine, random.fork('sdk'));
     const connecting = (this.#bug?.connect ?? connectWith)(ports, { nodes: this.#nearby });
     const sdk = new SdkClient(await this.#await('the SDK could not connect', connecting));
     const pinned = new PinnedClient(world, this.#pinnedTo, random.fork('pinned-client'));

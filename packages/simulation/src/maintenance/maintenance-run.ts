@@ -3,21 +3,17 @@
  * down at the moment at which all nodes report it.
  */
 import type { ClusterNode } from '@kv/cluster-node';
-import { SimulatedCluster } from '../cluster/simulated-cluster.ts';
 import type { SimulatedNode } from '../cluster/simulated-node.ts';
-import type { KeyspaceHistory, StoredCopy, Violation } from '../history/history.ts';
-import { configOf, type KeyspaceOptions } from '../options/keyspace-options.ts';
+import type { StoredCopy } from '../history/history.ts';
+import { type KeyspaceOptions } from '../options/keyspace-options.ts';
 import { Callers } from '../overload/callers.ts';
 import { beginCause } from '../overload/causes.ts';
-import type { FaultEpisode } from '../scenario/fault-plan.ts';
+import { ClusterRun } from '../scenario/cluster-run.ts';
 import { limits } from '../scenario/limits.ts';
-import type { ScenarioOptions } from '../scenario/options.ts';
 import type { OperationCounts } from '../scenario/recorder.ts';
 import type { SeedSettings } from '../scenario/simulation.ts';
 import { awaitWithin, runUntil } from '../scenario/waits.ts';
 import { processCrash } from '../world/disk/crash.ts';
-import { SeededRandom } from '../world/kernel/seeded-random.ts';
-import { World } from '../world/world.ts';
 import { drawMaintenance, type Maintenance, type Outage } from './draw.ts';
 
 interface Key {
@@ -35,15 +31,8 @@ const maxCatchUpMs = 60_000;
 const maxLongerOutageMs = 20_000;
 const encoder = new TextEncoder();
 
-export class MaintenanceRun {
-  readonly world: World;
-  readonly options: ScenarioOptions;
-  readonly violations: Violation[] = [];
-  readonly plan: readonly FaultEpisode[] = [];
-  readonly histories: readonly KeyspaceHistory[] = [];
+export class MaintenanceRun extends ClusterRun {
   readonly #drawn: Maintenance;
-  readonly #random: SeededRandom;
-  readonly #cluster: SimulatedCluster;
   readonly #callers: Callers;
   /** The keys whose writes were acknowledged. */
   readonly #keys: Key[] = [];
@@ -51,24 +40,11 @@ export class MaintenanceRun {
   #operations = 0;
   #succeeded = 0;
 
-  constructor({ seed, bug, slowdown, onTrace }: SeedSettings) {
-    this.#random = new SeededRandom(`${seed}/scenario`);
-    this.#drawn = drawMaintenance(seed);
-    const { options } = this.#drawn;
-    const operationsUnderWay = (): number => this.#callers.underWay;
-    this.world = new World({ seed, network: options.network, operationsUnderWay, onTrace });
-    this.options = options;
-    this.#cluster = new SimulatedCluster(this.world, {
-      options: options.cluster,
-      keyspaces: options.keyspaces.map(configOf),
-      disk: options.disk,
-      clockSpreadMs: 0,
-      slowdown,
-      replacements: bug ?? {},
-      random: this.#random.fork('cluster'),
-      failed: (message) => this.#violated('node-failed', message),
-    });
-    this.#callers = new Callers(this.world, this.#cluster, this.#random.fork('callers'), 'put');
+  constructor(settings: SeedSettings) {
+    const drawn = drawMaintenance(settings.seed);
+    super(settings, drawn.options, { operationsUnderWay: () => this.#callers.underWay });
+    this.#drawn = drawn;
+    this.#callers = new Callers(this.world, this.cluster, this.random.fork('callers'), 'put');
   }
 
   get recorder(): { readonly counts: OperationCounts } {
@@ -76,23 +52,19 @@ export class MaintenanceRun {
     return { counts: { operations, succeeded, begunDuringFaults: operations, succeededDuringFaults: succeeded } };
   }
 
-  get #nodes(): SimulatedNode[] {
-    return [...this.#cluster.nodes.values()];
-  }
-
   async run(): Promise<StoredCopy[]> {
     const { world } = this;
-    for (const node of this.#nodes) node.start(true);
-    await runUntil(world, 'the nodes were not ready', limits.ready, () => this.#cluster.ready);
+    for (const node of this.nodes) node.start(true);
+    await runUntil(world, 'the nodes were not ready', limits.ready, () => this.cluster.ready);
     const kv = await this.#await('the client could not connect', this.#callers.connect('steady'));
     this.#callers.steady(kv, steadyWritesPerSecond);
-    let last = this.#random.pick(this.#nodes);
+    let last = this.random.pick(this.nodes);
     await this.#writeNewKeys(last, 'at the start');
     await this.#waitUntilCaughtUp(last);
     await world.run(replicationMs);
     for (const outage of this.#drawn.outages) {
       if (this.violations.length > 0) break;
-      const victim = this.#random.pick(this.#nodes.filter((node) => node !== last));
+      const victim = this.random.pick(this.nodes.filter((node) => node !== last));
       // The reads begin now, but the operator does not wait for them.
       const lacking = this.#findLacking(last);
       const returned = await this.#takeDown(victim, outage);
@@ -106,8 +78,8 @@ export class MaintenanceRun {
   /** Checks all keys while the node is down. Resolves to the node that has come back, or to its replacement. */
   async #takeDown(victim: SimulatedNode, outage: Outage): Promise<SimulatedNode> {
     const { world } = this;
-    const others = this.#nodes.filter((node) => node !== victim);
-    beginCause({ kind: 'distance', oneWayMs: this.#drawn.oneWayMs }, world, this.#nodes, victim);
+    const others = this.nodes.filter((node) => node !== victim);
+    beginCause({ kind: 'distance', oneWayMs: this.#drawn.oneWayMs }, world, this.nodes, victim);
     const end = this.#begin(outage, victim);
     const seesItDown = ({ node }: SimulatedNode): boolean =>
       node?.status().members.some(({ id, state }) => id === victim.config.nodeId && state === 'down') === true;
@@ -115,12 +87,12 @@ export class MaintenanceRun {
       throw new Error(`${victim.machine.name} was not declared down`);
     }
     const when = `during the ${outage} of ${victim.machine.name}`;
-    await this.#readAllKeys(this.#random.pick(others), when);
-    await this.#writeNewKeys(this.#random.pick(others), when);
-    await world.run(this.#random.logBetween(1, maxLongerOutageMs));
+    await this.#readAllKeys(this.random.pick(others), when);
+    await this.#writeNewKeys(this.random.pick(others), when);
+    await world.run(this.random.logBetween(1, maxLongerOutageMs));
     const behind = others.find((node) => !isCaughtUp(node));
-    if (behind !== undefined) this.#violated('stays-caught-up', `${behind.machine.name} fell behind ${when}`);
-    if (outage === 'replacement') return this.#replace(victim, this.#random.pick(others));
+    if (behind !== undefined) this.violated('stays-caught-up', `${behind.machine.name} fell behind ${when}`);
+    if (outage === 'replacement') return this.#replace(victim, this.random.pick(others));
     end();
     return victim;
   }
@@ -128,7 +100,7 @@ export class MaintenanceRun {
   /** Returns the function that brings the node back. */
   #begin(outage: Outage, victim: SimulatedNode): () => void {
     if (outage === 'pause' || outage === 'partition') {
-      return beginCause({ kind: outage }, this.world, this.#nodes, victim);
+      return beginCause({ kind: outage }, this.world, this.nodes, victim);
     }
     this.world.faults.fired('crash');
     victim.crash(processCrash);
@@ -136,13 +108,13 @@ export class MaintenanceRun {
   }
 
   async #replace(lost: SimulatedNode, proposer: SimulatedNode): Promise<SimulatedNode> {
-    const member = this.#cluster.drawMember();
+    const member = this.cluster.drawMember();
     const change = { kind: 'join', member, instead: lost.machine.name } as const;
     const replaced = new Promise<SimulatedNode>((done, failed) => {
       running(proposer).changeMembers(change, limits.workload, (result) => {
         if (result.outcome !== 'changed') return failed(new Error(`the replacement ended as ${result.outcome}`));
-        this.#cluster.dismiss(lost);
-        const heir = this.#cluster.recruit(member);
+        this.cluster.dismiss(lost);
+        const heir = this.cluster.recruit(member);
         heir.join(result.topology);
         done(heir);
       });
@@ -151,8 +123,8 @@ export class MaintenanceRun {
   }
 
   async #waitUntilCaughtUp({ machine }: SimulatedNode): Promise<void> {
-    if (await this.#poll(maxCatchUpMs, () => this.#nodes.every(isCaughtUp))) return;
-    this.#violated('catches-up', `not all nodes had caught up ${maxCatchUpMs / 1000} s after ${machine.name} started`);
+    if (await this.#poll(maxCatchUpMs, () => this.nodes.every(isCaughtUp))) return;
+    this.violated('catches-up', `not all nodes had caught up ${maxCatchUpMs / 1000} s after ${machine.name} started`);
   }
 
   /** Majority quorums hide a stale replica, so this reads the node's storage. */
@@ -166,7 +138,7 @@ export class MaintenanceRun {
   #checkLacking({ machine }: SimulatedNode, lacking: readonly string[]): void {
     if (lacking.length === 0) return;
     const found = `${lacking.length} of its keys, such as ${lacking[0]}`;
-    this.#violated('has-missed-writes', `${machine.name} had caught up, but lacked ${found}`);
+    this.violated('has-missed-writes', `${machine.name} had caught up, but lacked ${found}`);
   }
 
   async #writeNewKeys(at: SimulatedNode, when: string): Promise<void> {
@@ -194,7 +166,7 @@ export class MaintenanceRun {
     this.#operations += keys.length;
     this.#succeeded += keys.length - failed.length;
     if (failed.length === 0) return;
-    this.#violated('survives-next-stop', `${failed.length} keys, such as ${failed[0]}, could not be ${what}`);
+    this.violated('survives-next-stop', `${failed.length} keys, such as ${failed[0]}, could not be ${what}`);
   }
 
   /** A status takes too long to compute before each event. Resolves to false at the limit. */
@@ -202,10 +174,6 @@ export class MaintenanceRun {
     const giveUpAt = this.world.now + limitMs;
     while (!isSo() && this.world.now < giveUpAt) await this.world.run(pollMs);
     return isSo();
-  }
-
-  #violated(check: string, message: string): void {
-    this.violations.push({ check, operations: [], message });
   }
 
   #await<Result>(otherwise: string, promise: Promise<Result>): Promise<Result> {

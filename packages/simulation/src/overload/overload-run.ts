@@ -3,18 +3,14 @@
  * then on. A cause overloads the cluster for a while, and ends. See `PhaseName` for the phases.
  */
 import type { KvClient } from '@kv/client-sdk/core';
-import { SimulatedCluster } from '../cluster/simulated-cluster.ts';
 import type { SimulatedNode } from '../cluster/simulated-node.ts';
-import type { KeyspaceHistory, StoredCopy, Violation } from '../history/history.ts';
-import { configOf } from '../options/keyspace-options.ts';
-import type { FaultEpisode } from '../scenario/fault-plan.ts';
+import type { StoredCopy } from '../history/history.ts';
+import { ClusterRun } from '../scenario/cluster-run.ts';
 import { limits } from '../scenario/limits.ts';
-import type { ScenarioOptions } from '../scenario/options.ts';
 import type { OperationCounts } from '../scenario/recorder.ts';
 import type { SeedSettings } from '../scenario/simulation.ts';
 import { awaitWithin, runUntil } from '../scenario/waits.ts';
-import { SeededRandom } from '../world/kernel/seeded-random.ts';
-import { World } from '../world/world.ts';
+import type { SeededRandom } from '../world/kernel/seeded-random.ts';
 import { Callers } from './callers.ts';
 import { type Call, figuresOf, measureSpan, type PhaseFigures, type PhaseName, type Span } from './calls.ts';
 import { beginCause } from './causes.ts';
@@ -39,15 +35,9 @@ const lossChances = { order: 0.02, hotKey: 0.2 } as const;
 /** Part of every wave, so that few calls are enough for many refusals. */
 const slowProcessors = { kind: 'slow-processor', nodes: 'all', factor: 10 } as const;
 
-export class OverloadRun {
-  readonly world: World;
-  readonly options: ScenarioOptions;
-  readonly violations: Violation[] = [];
-  readonly plan: readonly FaultEpisode[] = [];
-  readonly histories: readonly KeyspaceHistory[] = [];
+export class OverloadRun extends ClusterRun {
   readonly #load: Load;
   readonly #bug: SeedSettings['bug'];
-  readonly #cluster: SimulatedCluster;
   readonly #callers: Callers;
   readonly #writers: Writers;
   /** The node that a cause hits if it hits only one. */
@@ -56,30 +46,20 @@ export class OverloadRun {
   readonly #hotRandom: SeededRandom;
   #hotCalls: readonly CounterCall[] = [];
 
-  constructor({ seed, bug, slowdown, onTrace }: SeedSettings) {
-    const random = new SeededRandom(`${seed}/scenario`);
+  constructor(settings: SeedSettings) {
+    const { seed, bug, slowdown } = settings;
     const load = { ...drawLoad(seed), ...(slowdown !== undefined && { slowdown }) };
-    const options = optionsOf(seed, load);
-    const operationsUnderWay = (): number => this.#callers.underWay;
-    this.world = new World({ seed, network: options.network, operationsUnderWay, onTrace });
-    this.options = options;
-    this.#load = load;
-    this.#bug = bug;
-    this.#cluster = new SimulatedCluster(this.world, {
-      options: options.cluster,
-      keyspaces: options.keyspaces.map(configOf),
-      disk: options.disk,
-      clockSpreadMs: 0,
+    super(settings, optionsOf(seed, load), {
+      operationsUnderWay: () => this.#callers.underWay,
       slowdown: load.slowdown,
-      replacements: bug ?? {},
-      random: random.fork('cluster'),
-      failed: (message) => this.#violated('node-failed', message),
       declaredDown: (by, member) => this.#declaredDown(by, member),
     });
-    this.#victim = random.fork('victim').pick([...this.#cluster.nodes.values()]);
-    this.#callers = new Callers(this.world, this.#cluster, random.fork('callers'), load.work, load.timeoutMs);
-    this.#writers = new Writers(this.world, random.fork('writers'));
-    this.#hotRandom = random.fork('hot-key');
+    this.#load = load;
+    this.#bug = bug;
+    this.#victim = this.random.fork('victim').pick([...this.cluster.nodes.values()]);
+    this.#callers = new Callers(this.world, this.cluster, this.random.fork('callers'), load.work, load.timeoutMs);
+    this.#writers = new Writers(this.world, this.random.fork('writers'));
+    this.#hotRandom = this.random.fork('hot-key');
   }
 
   get recorder(): { readonly counts: OperationCounts } {
@@ -104,7 +84,7 @@ export class OverloadRun {
 
   async run(): Promise<StoredCopy[]> {
     const { world } = this;
-    const [load, cluster, callers] = [this.#load, this.#cluster, this.#callers];
+    const [load, cluster, callers] = [this.#load, this.cluster, this.#callers];
     for (const node of cluster.nodes.values()) node.start(true);
     await runUntil(world, 'the nodes were not ready', limits.ready, () => cluster.ready);
     const [steady, quiet] = [await this.#connect('steady'), await this.#connect('quiet')];
@@ -177,7 +157,7 @@ export class OverloadRun {
   /** Waves make the send limits of the clients shrink and grow. */
   async #runWaves(): Promise<void> {
     const { cause } = this.#load;
-    const nodes = [...this.#cluster.nodes.values()];
+    const nodes = [...this.cluster.nodes.values()];
     const causes = cause.kind === 'slow-processor' ? [slowProcessors] : [slowProcessors, cause];
     for (let wave = 0; wave < order.waves; wave += 1) {
       const ends = causes.map((each) => beginCause(each, this.world, nodes, this.#victim));
@@ -200,7 +180,7 @@ export class OverloadRun {
   }
 
   async #phase(name: PhaseName, pass: () => Promise<void>): Promise<Span> {
-    const span = await measureSpan(name, this.world, [...this.#cluster.nodes.values()], pass);
+    const span = await measureSpan(name, this.world, [...this.cluster.nodes.values()], pass);
     this.#spans.push(span);
     return span;
   }
@@ -210,7 +190,7 @@ export class OverloadRun {
     const sum = await this.#await('the counters could not be read', this.#callers.sumOfCounters(kv));
     const { succeeded, unknown } = this.#callers.increments;
     if (sum >= succeeded && sum <= succeeded + unknown) return;
-    this.#violated('counts-once', `the counters add up to ${sum} after ${succeeded} increments and ${unknown} unknown`);
+    this.violated('counts-once', `the counters add up to ${sum} after ${succeeded} increments and ${unknown} unknown`);
   }
 
   #declaredDown(by: SimulatedNode, member: string): void {
@@ -218,7 +198,7 @@ export class OverloadRun {
     if (silencesVictim(cause) && member === this.#victim.machine.name) return;
     if (cause.kind === 'partition' && by === this.#victim) return;
     const message = `${by.machine.name} declared ${member} down (at ${this.world.now.toFixed(1)})`;
-    this.#violated('stays-alive', message);
+    this.violated('stays-alive', message);
   }
 
   #connect(name: string, lossChance?: number): Promise<KvClient> {
@@ -227,9 +207,5 @@ export class OverloadRun {
 
   #await<Result>(otherwise: string, promise: Promise<Result>): Promise<Result> {
     return awaitWithin(this.world, otherwise, limits.workload, promise);
-  }
-
-  #violated(check: string, message: string): void {
-    this.violations.push({ check, operations: [], message });
   }
 }

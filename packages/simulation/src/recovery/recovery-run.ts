@@ -3,22 +3,17 @@
  * a few requests, and under an overload that lasts until the backlog is gone.
  */
 import type { KvClient } from '@kv/client-sdk/core';
-import { SimulatedCluster } from '../cluster/simulated-cluster.ts';
 import type { SimulatedNode } from '../cluster/simulated-node.ts';
-import type { KeyspaceHistory, StoredCopy, Violation } from '../history/history.ts';
-import { configOf } from '../options/keyspace-options.ts';
+import type { StoredCopy } from '../history/history.ts';
 import { Callers } from '../overload/callers.ts';
 import { figuresOf, measureSpan, type PhaseFigures, type PhaseName, type Span } from '../overload/calls.ts';
 import { beginCause } from '../overload/causes.ts';
-import type { FaultEpisode } from '../scenario/fault-plan.ts';
+import { ClusterRun } from '../scenario/cluster-run.ts';
 import { limits } from '../scenario/limits.ts';
-import type { ScenarioOptions } from '../scenario/options.ts';
 import type { OperationCounts } from '../scenario/recorder.ts';
 import type { SeedSettings } from '../scenario/simulation.ts';
 import { awaitWithin, runUntil } from '../scenario/waits.ts';
 import { processCrash } from '../world/disk/crash.ts';
-import { SeededRandom } from '../world/kernel/seeded-random.ts';
-import { World } from '../world/world.ts';
 import { checkRecovery, maxSeconds } from './check-recovery.ts';
 import { drawRecovery, type RecoveryLoad, recoveryOptions } from './draw.ts';
 import { withLongestWait } from './longest-wait.ts';
@@ -32,40 +27,24 @@ const durationsMs = { warmUp: 2000, best: 3000, away: 5000, poll: 100 } as const
 const crowdClients = 4;
 const fewPerSecond = 4;
 
-export class RecoveryRun {
-  readonly world: World;
-  readonly options: ScenarioOptions;
-  readonly violations: Violation[] = [];
-  readonly plan: readonly FaultEpisode[] = [];
-  readonly histories: readonly KeyspaceHistory[] = [];
+export class RecoveryRun extends ClusterRun {
   readonly #load: RecoveryLoad;
-  readonly #cluster: SimulatedCluster;
   readonly #callers: Callers;
   /** The node that goes away and returns. */
   readonly #victim: SimulatedNode;
   readonly #spans: Span[] = [];
 
-  constructor({ seed, bug, slowdown, onTrace }: SeedSettings) {
-    const random = new SeededRandom(`${seed}/scenario`);
+  constructor(settings: SeedSettings) {
+    const { seed, slowdown } = settings;
     const load = { ...drawRecovery(seed), ...(slowdown !== undefined && { slowdown }) };
-    const options = recoveryOptions(seed, load);
-    const operationsUnderWay = (): number => this.#callers.underWay;
-    this.world = new World({ seed, network: options.network, operationsUnderWay, onTrace });
-    this.options = options;
-    this.#load = load;
-    this.#cluster = new SimulatedCluster(this.world, {
-      options: options.cluster,
-      keyspaces: options.keyspaces.map(configOf),
-      disk: options.disk,
-      clockSpreadMs: 0,
+    super(settings, recoveryOptions(seed, load), {
+      operationsUnderWay: () => this.#callers.underWay,
       slowdown: load.slowdown,
       chargesBatches: true,
-      replacements: bug ?? {},
-      random: random.fork('cluster'),
-      failed: (message) => this.violations.push({ check: 'node-failed', operations: [], message }),
     });
-    this.#victim = random.fork('victim').pick(this.#nodes);
-    this.#callers = new Callers(this.world, this.#cluster, random.fork('callers'), 'put');
+    this.#load = load;
+    this.#victim = this.random.fork('victim').pick(this.nodes);
+    this.#callers = new Callers(this.world, this.cluster, this.random.fork('callers'), 'put');
   }
 
   get recorder(): { readonly counts: OperationCounts } {
@@ -79,14 +58,10 @@ export class RecoveryRun {
     return { ...this.#load, phases: this.#spans.map((span) => figuresOf(span, this.#callers.calls)) };
   }
 
-  get #nodes(): SimulatedNode[] {
-    return [...this.#cluster.nodes.values()];
-  }
-
   async run(): Promise<StoredCopy[]> {
     const { world } = this;
-    for (const node of this.#nodes) node.start(true);
-    await runUntil(world, 'the nodes were not ready', limits.ready, () => this.#cluster.ready);
+    for (const node of this.nodes) node.start(true);
+    await runUntil(world, 'the nodes were not ready', limits.ready, () => this.cluster.ready);
     const kv = await this.#connect('steady');
     const clients: KvClient[] = [];
     while (clients.length < crowdClients) clients.push(await this.#connect(`crowd-${clients.length + 1}`));
@@ -103,7 +78,7 @@ export class RecoveryRun {
 
     let newcomer = await this.#makeBacklog(kv);
     const recoverIdle = (): Promise<PhaseFigures> => this.#inSurroundings(() => this.#recover('idle', newcomer));
-    const idle = await withLongestWait(world, () => this.#nodes, recoverIdle);
+    const idle = await withLongestWait(world, () => this.nodes, recoverIdle);
 
     newcomer = await this.#makeBacklog(kv);
     const overloaded = await this.#inSurroundings(async () => {
@@ -120,7 +95,7 @@ export class RecoveryRun {
     const isJoin = this.#load.backlog === 'join';
     if (!isJoin) this.#victim.crash(processCrash);
     const fastCpus = { kind: 'slow-processor', nodes: 'all', factor: 1 / this.#load.slowdown } as const;
-    const slowAgain = beginCause(fastCpus, this.world, this.#nodes, this.#victim);
+    const slowAgain = beginCause(fastCpus, this.world, this.nodes, this.#victim);
     let written = 0;
     const write = async (): Promise<void> => {
       while (written < documents.count) await kv.keyspace('eventual').set(`document-${written++}`, documents.value);
@@ -128,7 +103,7 @@ export class RecoveryRun {
     await this.#await('the documents were not written', Promise.all(Array.from({ length: documents.writers }, write)));
     await this.world.run(durationsMs.away);
     slowAgain();
-    return isJoin ? this.#cluster.recruit(this.#cluster.drawMember()) : this.#victim;
+    return isJoin ? this.cluster.recruit(this.cluster.drawMember()) : this.#victim;
   }
 
   /** Starts the node, and lasts until it has all its data, or for too long. */
@@ -138,8 +113,8 @@ export class RecoveryRun {
     else await this.#join(newcomer);
     const hasRecovered = (): boolean => {
       const { node } = newcomer;
-      if (node === undefined || new Set(node.topology.state.owners).size < this.#nodes.length) return false;
-      return this.#cluster.isStill && node.status().caughtUp && !this.#nodes.some(({ keepsHints }) => keepsHints);
+      if (node === undefined || new Set(node.topology.state.owners).size < this.nodes.length) return false;
+      return this.cluster.isStill && node.status().caughtUp && !this.nodes.some(({ keepsHints }) => keepsHints);
     };
     const giveUpAt = world.now + 1000 * maxSeconds[this.#load.backlog][name];
     return this.#phase(name, async () => {
@@ -160,14 +135,14 @@ export class RecoveryRun {
   }
 
   async #inSurroundings<Result>(pass: () => Promise<Result>): Promise<Result> {
-    const end = beginCause(this.#load.cause, this.world, this.#nodes, this.#victim);
+    const end = beginCause(this.#load.cause, this.world, this.nodes, this.#victim);
     const result = await pass();
     end();
     return result;
   }
 
   async #phase(name: PhaseName, pass: () => Promise<void>): Promise<PhaseFigures> {
-    const span = await measureSpan(name, this.world, this.#nodes, pass);
+    const span = await measureSpan(name, this.world, this.nodes, pass);
     this.#spans.push(span);
     return figuresOf(span, this.#callers.calls);
   }

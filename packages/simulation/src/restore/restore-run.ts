@@ -1,21 +1,16 @@
 /** One run of the scenario `restore`. A client sends pages while nodes fail, a server joins, and the partitions split. */
 import type { ClusterNode, GetResult, TopologyChangeResult } from '@kv/cluster-node';
 import type { TopologyState } from '@kv/wire';
-import { SimulatedCluster } from '../cluster/simulated-cluster.ts';
 import type { SimulatedNode } from '../cluster/simulated-node.ts';
-import type { KeyspaceHistory, StoredCopy, Violation } from '../history/history.ts';
-import { configOf } from '../options/keyspace-options.ts';
+import type { StoredCopy } from '../history/history.ts';
 import { Callers } from '../overload/callers.ts';
 import { beginCause } from '../overload/causes.ts';
-import type { FaultEpisode } from '../scenario/fault-plan.ts';
+import { ClusterRun } from '../scenario/cluster-run.ts';
 import { limits } from '../scenario/limits.ts';
-import type { ScenarioOptions } from '../scenario/options.ts';
 import type { OperationCounts } from '../scenario/recorder.ts';
 import type { SeedSettings } from '../scenario/simulation.ts';
 import { awaitWithin, runUntil } from '../scenario/waits.ts';
 import { totalPowerLoss } from '../world/disk/crash.ts';
-import { SeededRandom } from '../world/kernel/seeded-random.ts';
-import { World } from '../world/world.ts';
 import { drawRestore, type Incident, type Restore } from './draw.ts';
 import { PageSender, restoringKeyspace, type SentValue } from './page-sender.ts';
 
@@ -27,36 +22,16 @@ const maxCalmMs = 2000;
 const replicationMs = 30_000;
 const decoder = new TextDecoder();
 
-export class RestoreRun {
-  readonly world: World;
-  readonly options: ScenarioOptions;
-  readonly violations: Violation[] = [];
-  readonly plan: readonly FaultEpisode[] = [];
-  readonly histories: readonly KeyspaceHistory[] = [];
+export class RestoreRun extends ClusterRun {
   readonly #drawn: Restore;
-  readonly #random: SeededRandom;
-  readonly #cluster: SimulatedCluster;
   readonly #sender: PageSender;
   #keyspaceId = 0;
 
-  constructor({ seed, bug, slowdown, onTrace }: SeedSettings) {
-    this.#random = new SeededRandom(`${seed}/scenario`);
-    this.#drawn = drawRestore(seed);
-    const { options } = this.#drawn;
-    const operationsUnderWay = (): number => this.#sender.underWay;
-    this.world = new World({ seed, network: options.network, operationsUnderWay, onTrace });
-    this.options = options;
-    this.#cluster = new SimulatedCluster(this.world, {
-      options: options.cluster,
-      keyspaces: options.keyspaces.map(configOf),
-      disk: options.disk,
-      clockSpreadMs: 0,
-      slowdown,
-      replacements: bug ?? {},
-      random: this.#random.fork('cluster'),
-      failed: (message) => this.#violated('node-failed', message),
-    });
-    this.#sender = new PageSender(this.world, this.#random.fork('pages'));
+  constructor(settings: SeedSettings) {
+    const drawn = drawRestore(settings.seed);
+    super(settings, drawn.options, { operationsUnderWay: () => this.#sender.underWay });
+    this.#drawn = drawn;
+    this.#sender = new PageSender(this.world, this.random.fork('pages'));
   }
 
   get recorder(): { readonly counts: OperationCounts } {
@@ -64,20 +39,16 @@ export class RestoreRun {
     return { counts: { operations, succeeded, begunDuringFaults: operations, succeededDuringFaults: succeeded } };
   }
 
-  get #nodes(): SimulatedNode[] {
-    return [...this.#cluster.nodes.values()];
-  }
-
   /** Use it only between the incidents. */
   get #founder(): ClusterNode {
-    return this.#nodes[0]?.node as ClusterNode;
+    return this.nodes[0]?.node as ClusterNode;
   }
 
   async run(): Promise<StoredCopy[]> {
     const { world } = this;
-    for (const node of this.#nodes) node.start(true);
-    await runUntil(world, 'the nodes were not ready', limits.ready, () => this.#cluster.ready);
-    const callers = new Callers(world, this.#cluster, this.#random.fork('callers'), 'put');
+    for (const node of this.nodes) node.start(true);
+    await runUntil(world, 'the nodes were not ready', limits.ready, () => this.cluster.ready);
+    const callers = new Callers(world, this.cluster, this.random.fork('callers'), 'put');
     const kv = await this.#await('the client could not connect', callers.connect('restore'));
     const created = kv.keyspaces.create(restoringKeyspace, { replicas, sloppy: this.#drawn.sloppy });
     await this.#await('the keyspace was not created', created);
@@ -89,9 +60,9 @@ export class RestoreRun {
     this.#sender.onAcknowledged = (page) => this.#checkQuorum(page);
     const sent = Promise.all(Array.from({ length: senders }, () => this.#sender.run(kv)));
     for (const incident of this.#drawn.incidents) {
-      await world.run(this.#random.logBetween(1, maxCalmMs));
+      await world.run(this.random.logBetween(1, maxCalmMs));
       await this.#begin(incident);
-      await runUntil(world, 'the nodes were not ready again', limits.ready, () => this.#cluster.ready);
+      await runUntil(world, 'the nodes were not ready again', limits.ready, () => this.cluster.ready);
     }
     await this.#untilStill();
     this.#sender.stop();
@@ -107,19 +78,19 @@ export class RestoreRun {
     if (incident === 'split') return this.#split();
     if (incident === 'blackout') await this.#await('no page was acknowledged', this.#nextAcknowledgement());
     else await this.#untilPageIsUnderWay();
-    const victim = this.#random.pick(this.#nodes);
+    const victim = this.random.pick(this.nodes);
     const end =
       incident === 'pause' || incident === 'partition'
-        ? beginCause({ kind: incident }, this.world, this.#nodes, victim)
-        : this.#cutPower(incident === 'blackout' ? this.#nodes : [victim]);
-    await this.world.run(this.#random.between(maxOutageMs / 8, maxOutageMs));
+        ? beginCause({ kind: incident }, this.world, this.nodes, victim)
+        : this.#cutPower(incident === 'blackout' ? this.nodes : [victim]);
+    await this.world.run(this.random.between(maxOutageMs / 8, maxOutageMs));
     end();
   }
 
   /** A page takes a few milliseconds, so most incidents would otherwise fall between two. */
   async #untilPageIsUnderWay(): Promise<void> {
     await runUntil(this.world, 'no page was sent', limits.workload, () => this.#sender.underWay > 0);
-    await this.world.run(this.#random.between(0, 2 * this.world.network.options.latencyMs));
+    await this.world.run(this.random.between(0, 2 * this.world.network.options.latencyMs));
   }
 
   #nextAcknowledgement(): Promise<void> {
@@ -140,11 +111,11 @@ export class RestoreRun {
   }
 
   async #join(): Promise<void> {
-    const member = this.#cluster.drawMember();
+    const member = this.cluster.drawMember();
     const topology = await this.#change((done) =>
       this.#founder.changeMembers({ kind: 'join', member }, limits.ready, done),
     );
-    this.#cluster.recruit(member).join(topology);
+    this.cluster.recruit(member).join(topology);
   }
 
   async #split(): Promise<void> {
@@ -154,7 +125,7 @@ export class RestoreRun {
 
   /** Waits until the nodes see each other again, because a change of the topology needs that. */
   async #change(propose: (done: (result: TopologyChangeResult) => void) => void): Promise<TopologyState> {
-    await this.#until('the nodes did not meet', () => this.#nodes.every(seesAll));
+    await this.#until('the nodes did not meet', () => this.nodes.every(seesAll));
     await this.#untilPageIsUnderWay();
     const result = await this.#await('a change did not end', new Promise(propose));
     if (result.outcome === 'changed') return result.topology;
@@ -162,8 +133,8 @@ export class RestoreRun {
   }
 
   #untilStill(): Promise<void> {
-    const hasShares = (): boolean => new Set(this.#founder.topology.state.owners).size === this.#nodes.length;
-    return this.#until('the moves did not end', () => this.#cluster.isStill && hasShares());
+    const hasShares = (): boolean => new Set(this.#founder.topology.state.owners).size === this.nodes.length;
+    return this.#until('the moves did not end', () => this.cluster.isStill && hasShares());
   }
 
   async #until(otherwise: string, isSo: () => boolean): Promise<void> {
@@ -176,17 +147,17 @@ export class RestoreRun {
   #checkQuorum(page: readonly SentValue[]): void {
     if (this.#drawn.sloppy) return;
     for (const { key } of page) {
-      const holders = this.#nodes.filter((node) => node.node === undefined || node.stores(this.#keyspaceId, key));
+      const holders = this.nodes.filter((node) => node.node === undefined || node.stores(this.#keyspaceId, key));
       if (holders.length >= quorum) continue;
-      this.#violated('page-has-quorum', `${decoder.decode(key)} was acknowledged, and ${holders.length} nodes had it`);
+      this.violated('page-has-quorum', `${decoder.decode(key)} was acknowledged, and ${holders.length} nodes had it`);
     }
   }
 
   async #checkReplicas(): Promise<void> {
-    for (const node of this.#nodes) {
+    for (const node of this.nodes) {
       for (const { key } of this.#sender.acknowledged) {
         if (!(await node.lacks(this.#keyspaceId, key))) continue;
-        return this.#violated('page-reaches-owners', `${node.machine.name} owns ${decoder.decode(key)}, and lacks it`);
+        return this.violated('page-reaches-owners', `${node.machine.name} owns ${decoder.decode(key)}, and lacks it`);
       }
     }
   }
@@ -201,12 +172,8 @@ export class RestoreRun {
         decoder.decode(got.value) === text &&
         got.contentType === contentType &&
         got.deadline === deadline;
-      if (!isSame) return this.#violated('page-keeps-values', `${decoder.decode(key)} is not what its page had`);
+      if (!isSame) return this.violated('page-keeps-values', `${decoder.decode(key)} is not what its page had`);
     }
-  }
-
-  #violated(check: string, message: string): void {
-    this.violations.push({ check, operations: [], message });
   }
 
   #await<Result>(otherwise: string, promise: Promise<Result>): Promise<Result> {

@@ -6,20 +6,15 @@ import { Autoscaler } from '@kv/autoscaler';
 import type { KvClient } from '@kv/client-sdk/core';
 import type { ClusterNode, ScalingStatus } from '@kv/cluster-node';
 import { decodeFrame, type TopologyState } from '@kv/wire';
-import { SimulatedCluster } from '../cluster/simulated-cluster.ts';
-import type { KeyspaceHistory, StoredCopy, Violation } from '../history/history.ts';
-import { configOf } from '../options/keyspace-options.ts';
+import type { StoredCopy } from '../history/history.ts';
 import { Callers } from '../overload/callers.ts';
 import { failureOf } from '../overload/calls.ts';
-import type { FaultEpisode } from '../scenario/fault-plan.ts';
+import { ClusterRun } from '../scenario/cluster-run.ts';
 import { limits } from '../scenario/limits.ts';
-import type { ScenarioOptions } from '../scenario/options.ts';
 import type { OperationCounts } from '../scenario/recorder.ts';
 import type { SeedSettings } from '../scenario/simulation.ts';
 import { awaitWithin, runUntil } from '../scenario/waits.ts';
 import { processCrash } from '../world/disk/crash.ts';
-import { SeededRandom } from '../world/kernel/seeded-random.ts';
-import { World } from '../world/world.ts';
 import { drawScaling, type Moment, type ScalingDraw, zones } from './draw.ts';
 import { Provider } from './provider.ts';
 
@@ -31,15 +26,8 @@ const pollMs = 250;
 const reactsWithinMs = 90_000;
 const shrinksWithinMs = 300_000;
 
-export class ScalingRun {
-  readonly world: World;
-  readonly options: ScenarioOptions;
-  readonly violations: Violation[] = [];
-  readonly plan: readonly FaultEpisode[] = [];
-  readonly histories: readonly KeyspaceHistory[] = [];
+export class ScalingRun extends ClusterRun {
   readonly #drawn: ScalingDraw;
-  readonly #random: SeededRandom;
-  readonly #cluster: SimulatedCluster;
   readonly #provider: Provider;
   /** The keys whose writes were acknowledged. Each is its own value. */
   readonly #keys: { readonly keyspace: string; readonly key: string }[] = [];
@@ -51,31 +39,21 @@ export class ScalingRun {
   #succeeded = 0;
   #underWay = 0;
 
-  constructor({ seed, slowdown, onTrace }: SeedSettings) {
-    this.#random = new SeededRandom(`${seed}/scenario`);
-    this.#drawn = drawScaling(seed);
-    const { options, marksLeaves } = this.#drawn;
-    this.world = new World({ seed, network: options.network, operationsUnderWay: () => this.#underWay, onTrace });
-    this.options = options;
-    const failed = (message: string): void => this.#violated('node-failed', message);
-    this.#cluster = new SimulatedCluster(this.world, {
-      options: options.cluster,
-      keyspaces: options.keyspaces.map(configOf),
-      disk: options.disk,
-      clockSpreadMs: 0,
-      slowdown,
+  constructor(settings: SeedSettings) {
+    const drawn = drawScaling(settings.seed);
+    super(settings, drawn.options, {
+      operationsUnderWay: () => this.#underWay,
       replacements: { memberFrame: (frame) => (this.#stalls(frame) ? undefined : frame) },
-      random: this.#random.fork('cluster'),
-      failed,
       unattended: {
         racks: zones,
         hosts: [],
         options: {},
-        removed: ({ machine }) => failed(`${machine.name} has left`),
+        removed: ({ machine }) => this.violated('node-failed', `${machine.name} has left`),
       },
       autoscaler: () => ({ policy: new Autoscaler(policy), acts: true, decidesDuringMoves: true, loop: () => 0 }),
     });
-    this.#provider = new Provider(this.world, this.#cluster, this.#random.fork('provider'), marksLeaves);
+    this.#drawn = drawn;
+    this.#provider = new Provider(this.world, this.cluster, this.random.fork('provider'), drawn.marksLeaves);
   }
 
   get recorder(): { readonly counts: OperationCounts } {
@@ -85,9 +63,9 @@ export class ScalingRun {
 
   async run(): Promise<StoredCopy[]> {
     const { world } = this;
-    for (const node of this.#cluster.nodes.values()) node.start(true);
-    await runUntil(world, 'the nodes were not ready', limits.ready, () => this.#cluster.ready);
-    const connecting = new Callers(world, this.#cluster, this.#random.fork('callers'), 'put').connect('steady');
+    for (const node of this.cluster.nodes.values()) node.start(true);
+    await runUntil(world, 'the nodes were not ready', limits.ready, () => this.cluster.ready);
+    const connecting = new Callers(world, this.cluster, this.random.fork('callers'), 'put').connect('steady');
     const kv = await awaitWithin(world, 'the client could not connect', limits.workload, connecting);
     this.#keepCalling(kv);
     this.#provider.run();
@@ -104,7 +82,7 @@ export class ScalingRun {
       return false;
     this.#crashLeaderAt('growth');
     this.#perSecond = loads.peak;
-    const isLargest = () => this.#cluster.nodes.size >= policy.maxMembers;
+    const isLargest = () => this.cluster.nodes.size >= policy.maxMembers;
     return (await this.#reacts('the cluster did not grow while replicas moved', isLargest)) && this.#settle();
   }
 
@@ -113,10 +91,10 @@ export class ScalingRun {
     const leaverIn = ({ members, elastic }: TopologyState) => members[elastic?.leaving[0] ?? -1];
     const isLeaving = () => this.#pages <= 0 && this.#isMoving && leaverIn(this.#state) !== undefined;
     if (!(await this.#reacts('no node began to leave', isLeaving))) return false;
-    const leaver = this.#cluster.nodes.get(leaverIn(this.#state)?.name ?? '');
+    const leaver = this.cluster.nodes.get(leaverIn(this.#state)?.name ?? '');
     this.#crashLeaderAt('leave');
     this.#perSecond = loads.peak;
-    await this.world.run(this.#random.between(0, 2 * policy.outAfterMs));
+    await this.world.run(this.random.between(0, 2 * policy.outAfterMs));
     this.#crashLeaderAt('return');
     // The bounds count only live members, so the crash may have brought one more.
     const isLargest = () => this.#scaling.members >= policy.maxMembers && this.#provider.isIdle;
@@ -126,7 +104,7 @@ export class ScalingRun {
       const found = leaver.isOut
         ? 'has left, although the load had returned'
         : 'stays, but its leave was not automatic';
-      this.#violated('cancels-automatic-leaves', `${leaver.machine.name} ${found}`);
+      this.violated('cancels-automatic-leaves', `${leaver.machine.name} ${found}`);
     }
     return true;
   }
@@ -134,23 +112,23 @@ export class ScalingRun {
   async #shrink(): Promise<void> {
     this.#perSecond = loads.low;
     const { started } = this.#provider;
-    const isSmallest = () => this.#cluster.nodes.size === policy.minMembers;
+    const isSmallest = () => this.cluster.nodes.size === policy.minMembers;
     if (!(await this.#reacts('the cluster did not shrink', isSmallest, shrinksWithinMs))) return;
-    if (this.#provider.started > started) this.#violated('no-flapping', 'a server was started under a low load');
+    if (this.#provider.started > started) this.violated('no-flapping', 'a server was started under a low load');
   }
 
   #settle(): Promise<boolean> {
     this.#pages = Number.POSITIVE_INFINITY;
     const isSettled = (): boolean => {
       const { members, owners } = this.#state;
-      const hasShares = new Set(owners).size === members.length && members.length === this.#cluster.nodes.size;
+      const hasShares = new Set(owners).size === members.length && members.length === this.cluster.nodes.size;
       // A server that stood in for the crashed one leaves again, whatever the load is.
       return (
         hasShares &&
         members.length <= policy.maxMembers &&
         this.#provider.isIdle &&
-        this.#cluster.ready &&
-        this.#cluster.isStill
+        this.cluster.ready &&
+        this.cluster.isStill
       );
     };
     return this.#reacts('the moves did not end', isSettled, shrinksWithinMs);
@@ -160,13 +138,13 @@ export class ScalingRun {
     for (const giveUpAt = this.world.now + withinMs; this.world.now < giveUpAt; await this.world.run(pollMs)) {
       if (isSo()) return true;
     }
-    this.#violated('follows-load', `${otherwise} within ${withinMs / 1000} s: ${JSON.stringify(this.#scaling)}`);
+    this.violated('follows-load', `${otherwise} within ${withinMs / 1000} s: ${JSON.stringify(this.#scaling)}`);
     return false;
   }
 
   #crashLeaderAt(moment: Moment): void {
     const { at, downMs } = this.#drawn.crash;
-    const leader = this.#cluster.nodes.get(this.#scaling.decidedBy ?? '');
+    const leader = this.cluster.nodes.get(this.#scaling.decidedBy ?? '');
     if (moment !== at || leader === undefined) return;
     this.world.faults.fired('crash');
     this.#crashedAt = this.world.now;
@@ -185,7 +163,7 @@ export class ScalingRun {
 
   /** The running node with the latest topology. */
   get #node(): ClusterNode {
-    const running = [...this.#cluster.nodes.values()].flatMap(({ node }) => (node?.ready === true ? [node] : []));
+    const running = [...this.cluster.nodes.values()].flatMap(({ node }) => (node?.ready === true ? [node] : []));
     return running.reduce((latest, node) => (node.topology.epoch > latest.topology.epoch ? node : latest));
   }
 
@@ -203,21 +181,20 @@ export class ScalingRun {
 
   #keepCalling(kv: KvClient): void {
     if (this.#perSecond === 0) return;
-    const isWrite = this.#keys.length === 0 || this.#random.chance(0.2);
-    void this.#call(() => (isWrite ? this.#write(kv) : this.#read(kv, this.#random.pick(this.#keys))));
+    const isWrite = this.#keys.length === 0 || this.random.chance(0.2);
+    void this.#call(() => (isWrite ? this.#write(kv) : this.#read(kv, this.random.pick(this.#keys))));
     this.world.scheduler.after(1000 / this.#perSecond, () => this.#keepCalling(kv));
   }
 
   async #write(kv: KvClient): Promise<void> {
-    const [keyspace, key] = [this.#random.pick(this.options.keyspaces).name, `key-${this.#operations}`];
+    const [keyspace, key] = [this.random.pick(this.options.keyspaces).name, `key-${this.#operations}`];
     await kv.keyspace(keyspace).set(key, key);
     this.#keys.push({ keyspace, key });
   }
 
   async #read(kv: KvClient, { keyspace, key }: { readonly keyspace: string; readonly key: string }): Promise<void> {
     const value = await kv.keyspace(keyspace).get(key);
-    if (value !== key)
-      this.#violated('scales-unnoticed', `${key} of ${keyspace} was acknowledged, but a get missed it`);
+    if (value !== key) this.violated('scales-unnoticed', `${key} of ${keyspace} was acknowledged, but a get missed it`);
   }
 
   async #call(call: () => Promise<void>): Promise<void> {
@@ -230,12 +207,8 @@ export class ScalingRun {
     } catch (error) {
       const { code } = failureOf(error, false);
       // The node that has crashed may have had the call.
-      if (this.#crashedAt < begunAt) this.#violated('scales-unnoticed', `a call failed with ${code}`);
+      if (this.#crashedAt < begunAt) this.violated('scales-unnoticed', `a call failed with ${code}`);
     }
     this.#underWay -= 1;
-  }
-
-  #violated(check: string, message: string): void {
-    this.violations.push({ check, operations: [], message });
   }
 }

@@ -11,11 +11,9 @@ import { GreetingChecker } from '../cluster/greeting-checker.ts';
 import { sdkPorts } from '../cluster/sdk-ports.ts';
 import { SimulatedCluster } from '../cluster/simulated-cluster.ts';
 import { SimulatedNode } from '../cluster/simulated-node.ts';
-import type { KeyspaceHistory, StoredCopy, Violation } from '../history/history.ts';
-import { configOf } from '../options/keyspace-options.ts';
-import type { FaultEpisode } from '../scenario/fault-plan.ts';
+import type { StoredCopy } from '../history/history.ts';
+import { ClusterRun } from '../scenario/cluster-run.ts';
 import { limits } from '../scenario/limits.ts';
-import type { ScenarioOptions } from '../scenario/options.ts';
 import type { OperationCounts } from '../scenario/recorder.ts';
 import type { SeedSettings } from '../scenario/simulation.ts';
 import { awaitWithin } from '../scenario/waits.ts';
@@ -24,7 +22,6 @@ import { DiskCalls } from '../world/disk/disk-calls.ts';
 import { SimulatedDisk } from '../world/disk/simulated-disk.ts';
 import { Incarnation } from '../world/kernel/incarnation.ts';
 import { Scheduler } from '../world/kernel/scheduler.ts';
-import { SeededRandom } from '../world/kernel/seeded-random.ts';
 import { Machine } from '../world/machine.ts';
 import { Endpoint } from '../world/network/endpoint.ts';
 import { Network } from '../world/network/network.ts';
@@ -45,36 +42,16 @@ const simulatorClasses = [
   ...[SimulatedCluster, SimulatedNode, GreetingChecker, Turnover, Application],
 ];
 
-export class YearsRun {
-  readonly world: World;
-  readonly options: ScenarioOptions;
-  readonly violations: Violation[] = [];
-  readonly plan: readonly FaultEpisode[] = [];
-  readonly histories: readonly KeyspaceHistory[] = [];
-  readonly #random: SeededRandom;
-  readonly #cluster: SimulatedCluster;
+export class YearsRun extends ClusterRun {
   readonly #turnover: Turnover;
   readonly #roundsPerHalf: number;
   #application: Application | undefined;
   #meter: Meter | undefined;
   #rounds = 0;
 
-  constructor({ seed, bug, changes = defaultChanges, slowdown, onTrace }: SeedSettings) {
-    const options = yearsOptions(seed);
-    const operationsUnderWay = (): number => this.#application?.underWay ?? 0;
-    this.world = new World({ seed, network: options.network, operationsUnderWay, onTrace });
-    this.options = options;
-    this.#random = new SeededRandom(`${seed}/scenario`);
-    this.#roundsPerHalf = Math.ceil(changes / changesPerRound / 2);
-    this.#cluster = new SimulatedCluster(this.world, {
-      options: options.cluster,
-      keyspaces: options.keyspaces.map(configOf),
-      disk: options.disk,
-      clockSpreadMs: 0,
-      slowdown,
-      replacements: bug ?? {},
-      random: this.#random.fork('cluster'),
-      failed: (message) => this.#note({ check: 'node-failed', message }),
+  constructor(settings: SeedSettings) {
+    super(settings, yearsOptions(settings.seed), {
+      operationsUnderWay: () => this.#application?.underWay ?? 0,
       unattended: {
         racks: [],
         hosts: [],
@@ -88,7 +65,8 @@ export class YearsRun {
         loop: () => 0,
       }),
     });
-    this.#turnover = new Turnover(this.world, this.#cluster, this.#random.fork('turnover'));
+    this.#roundsPerHalf = Math.ceil((settings.changes ?? defaultChanges) / changesPerRound / 2);
+    this.#turnover = new Turnover(this.world, this.cluster, this.random.fork('turnover'));
     this.world.network.onSend((_from, _to, bytes) => this.#meter?.noteFrame(bytes));
   }
 
@@ -99,13 +77,18 @@ export class YearsRun {
 
   async run(): Promise<StoredCopy[]> {
     const { world, options } = this;
-    for (const node of this.#cluster.nodes.values()) node.start(true);
+    for (const node of this.cluster.nodes.values()) node.start(true);
     await this.#finish(this.#turnover.settle());
     const machine = world.machine('application');
     machine.start();
-    const ports = sdkPorts(world, this.#cluster, machine, this.#random.fork('sdk'));
-    const kv = await this.#finish(connectWith(ports, { nodes: this.#cluster.addresses }));
-    const application = new Application({ world, kv, ...options, violated: (found) => this.#note(found) });
+    const ports = sdkPorts(world, this.cluster, machine, this.random.fork('sdk'));
+    const kv = await this.#finish(connectWith(ports, { nodes: this.cluster.addresses }));
+    const application = new Application({
+      world,
+      kv,
+      ...options,
+      violated: ({ check, message }) => this.violated(check, message),
+    });
     this.#application = application;
     application.beginWatches();
     const first = await this.#half(application, kv);
@@ -121,12 +104,12 @@ export class YearsRun {
     for (let round = 0; round < this.#roundsPerHalf; round += 1) {
       for (const step of this.#nextRound(application)) {
         await this.#finish(application.workDuring(step));
-        const newest = [...this.#cluster.nodes.values()].at(-1)?.node;
+        const newest = [...this.cluster.nodes.values()].at(-1)?.node;
         await this.#finish(Promise.all([newest && application.changeCartAt(newest), this.#lookLikeDashboard()]));
         world.leap(leapMs);
       }
       await this.#finish(application.catchUp());
-      for (const node of this.#cluster.nodes.values()) meter.noteNode(node);
+      for (const node of this.cluster.nodes.values()) meter.noteNode(node);
     }
     await world.run(restMs);
     const { elders, founders } = this.#turnover;
@@ -148,7 +131,7 @@ export class YearsRun {
     const changeToken = (change: Parameters<ClusterNode['access']['change']>[0]): Promise<unknown> =>
       turnover.agree(`the token ${name}`, ({ access }, ...rest) => access.change(change, ...rest));
     const entry: AccessEntry = {
-      ...{ id: name, name, sha256: this.#random.hex(64), createdMs: 0, admin: false, metrics: false },
+      ...{ id: name, name, sha256: this.random.hex(64), createdMs: 0, admin: false, metrics: false },
       grants: [{ verbs: ['get'], keyspace: name, prefix: '' }],
     };
     const create = async (): Promise<void> => {
@@ -173,9 +156,5 @@ export class YearsRun {
 
   #finish<Result>(step: Promise<Result>): Promise<Result> {
     return awaitWithin(this.world, 'a step did not end', limits.moved, step);
-  }
-
-  #note({ check, message }: Pick<Violation, 'check' | 'message'>): void {
-    this.violations.push({ check, operations: [], message });
   }
 }
