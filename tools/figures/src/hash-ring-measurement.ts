@@ -19,7 +19,7 @@ export interface Extremes {
 }
 
 const copies = 3;
-export const partitions = 256;
+const partitions = 256;
 
 export function measureRings(sizes: readonly number[]): RingFigures[] {
   return sizes.flatMap((size) => [measure(size, 'equal', [1]), measure(size, '1:2:4', [1, 2, 4])]);

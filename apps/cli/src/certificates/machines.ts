@@ -78,7 +78,7 @@ export function placeOn(
   throw usageError(`${found}, so this machine could get two replicas of a key: choose another machine, or its rack`);
 }
 
-export function pickPlace({ rack, dataCentre }: Place): Place {
+function pickPlace({ rack, dataCentre }: Place): Place {
   return { ...(rack !== undefined && { rack }), ...(dataCentre !== undefined && { dataCentre }) };
 }
 

@@ -4,7 +4,7 @@ import { hash128 } from '@kv/wire/internal';
 import type { ImportValue } from './entries/import-entry.ts';
 
 /** Later keys are compared with these, but not remembered. */
-export const maxSeenKeys = 1_000_000;
+const maxSeenKeys = 1_000_000;
 const slots = 2 ** 21;
 const [keyBytes, valueBytes] = [16, 8];
 const recordBytes = keyBytes + valueBytes;

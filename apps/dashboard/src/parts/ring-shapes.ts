@@ -18,7 +18,7 @@ export function pointAt(turn: number, radius: number): readonly [x: number, y: n
 }
 
 /** The part of a band between two positions. It is drawn in halves, because an arc cannot be a whole circle. */
-export function band(from: number, to: number, inner: number, outer: number): string {
+function band(from: number, to: number, inner: number, outer: number): string {
   const middle = (from + to) / 2;
   const arc = (turn: number, radius: number, sweep: 0 | 1): string =>
     `A${radius} ${radius} 0 0 ${sweep} ${pointAt(turn, radius).join(' ')}`;

@@ -34,7 +34,7 @@ export interface ConnectionHandlers {
 }
 
 /** How long the other end may take to say hello, by default. */
-export const defaultHelloTimeoutMs = 5000;
+const defaultHelloTimeoutMs = 5000;
 /** The idle time after which TCP sends keep-alive probes. */
 export const keepAliveMs = 15_000;
 /** The size limit for a hello. An unauthenticated caller must not make this node buffer megabytes. */

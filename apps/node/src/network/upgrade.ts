@@ -10,7 +10,7 @@ import { dialingRequest } from '@kv/client-sdk/internal/dial';
 import { webSocketPath } from '@kv/wire/internal';
 import { type Problem, problemMediaType } from '../base/problem-details.ts';
 
-export const upgradeProtocol = 'kv/1';
+const upgradeProtocol = 'kv/1';
 
 const switching = `HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: ${upgradeProtocol}\r\n\r\n`;
 

@@ -57,7 +57,7 @@ export async function readPage<Item>(
 }
 
 /** Iterates over the items of each page. */
-export async function* allPages<Item>(
+async function* allPages<Item>(
   read: (cursor: string | undefined) => Promise<Page<Item>>,
 ): AsyncGenerator<Item[], void> {
   let cursor: string | undefined;

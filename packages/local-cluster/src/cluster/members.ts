@@ -45,7 +45,7 @@ function unlist(folder: DataFolder, name: string): boolean {
 }
 
 /** Sorts members by number. */
-export function inOrder<Named extends { readonly name: string }>(members: readonly Named[]): Named[] {
+function inOrder<Named extends { readonly name: string }>(members: readonly Named[]): Named[] {
   return [...members].sort((a, b) => numberOf(a.name) - numberOf(b.name));
 }
 

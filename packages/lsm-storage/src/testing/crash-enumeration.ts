@@ -80,7 +80,7 @@ const KEPT = 'backup';
 /** Every n-th recovered disk also gets a write, and is opened a second time. */
 const GOES_ON = 3;
 
-export const CRASH_OPTIONS: StorageOptions = {
+const CRASH_OPTIONS: StorageOptions = {
   memtableBytes: 3000,
   blockBytes: 256,
   separateBytes: 250,

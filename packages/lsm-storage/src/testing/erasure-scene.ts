@@ -6,7 +6,7 @@ import { ManualClock } from './manual-clock.ts';
 import { bytes, openOn, type StoreOverrides } from './store.ts';
 
 /** With these options, a store of a few hundred keys has many fragments and value files. */
-export const SMALL_FILES: StorageOptions = {
+const SMALL_FILES: StorageOptions = {
   memtableBytes: 8192,
   blockBytes: 256,
   separateBytes: 150,

@@ -33,7 +33,7 @@ interface OpenSnapshot {
   readonly state: ModelState;
 }
 
-export const highest: Decide = (current, incoming) => {
+const highest: Decide = (current, incoming) => {
   return current !== undefined && unraw(current) >= unraw(incoming) ? 'keep' : 'replace';
 };
 

@@ -185,7 +185,7 @@ const deathWith = (kind: Incident['kind'], matches: (other: Incident, deathAt: n
   );
 
 /** By the name of the bug. A bug that is not listed shows in most kinds of seeds. */
-export const conditionsOfBugs: Readonly<Record<string, readonly Condition[]>> = {
+const conditionsOfBugs: Readonly<Record<string, readonly Condition[]>> = {
   'erasure-ignores-hints': [
     ({ erasure, options }) => erasure?.incidents[0] === 'late-hints' && options.cluster.hintMaxAgeMs > 1000,
   ],

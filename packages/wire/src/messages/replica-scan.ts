@@ -6,14 +6,7 @@ import { boolean, constant, u16, u32, u48 } from '../layout/scalars.ts';
 import { type Draft, straight } from '../layout/straight.ts';
 import type { HeldKey } from './prefix-watch.ts';
 import { boundsFields as bounds, type ScanBounds, type ScanOrder, scanOrder } from './scan-bounds.ts';
-import {
-  type ClientScanMessage,
-  entries,
-  maxScanEntries,
-  readEntries,
-  type ScannedEntry,
-  writeEntries,
-} from './scan.ts';
+import { entries, maxScanEntries, readEntries, type ScannedEntry, writeEntries } from './scan.ts';
 import { type Want, want } from './want.ts';
 
 export interface ReplicaScan extends ScanBounds {
@@ -106,7 +99,6 @@ export interface ScanValuesReply {
   readonly records: readonly (HeldKey | undefined)[];
 }
 
-export type ScanMessage = ClientScanMessage | ReplicaScanMessage;
 export type ReplicaScanMessage =
   | ReplicaScan
   | ReplicaScanReply

@@ -65,7 +65,7 @@ export function decodeScanCursor(bytes: Uint8Array): ScanCursor {
 }
 
 /** True if the bytes are as {@link withChecksum} returned them. */
-export function hasChecksum(bytes: Uint8Array): boolean {
+function hasChecksum(bytes: Uint8Array): boolean {
   const end = bytes.length - checksumBytes;
   return end >= 0 && new ByteReader(bytes, end).u32() === crc32(bytes.subarray(0, end));
 }

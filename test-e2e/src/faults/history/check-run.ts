@@ -28,7 +28,7 @@ export function checkRun(
 }
 
 /** The operations of eventual keyspaces. */
-export function historyOf(operations: readonly Operation[], replicas: number): History {
+function historyOf(operations: readonly Operation[], replicas: number): History {
   const eventual = operations.filter(({ quorum }) => quorum !== undefined);
   return {
     replicas,
@@ -38,7 +38,7 @@ export function historyOf(operations: readonly Operation[], replicas: number): H
 }
 
 /** The operations of strong keyspaces. */
-export function strongRecordsOf(operations: readonly Operation[]): StrongRecord[] {
+function strongRecordsOf(operations: readonly Operation[]): StrongRecord[] {
   return operations.filter(({ quorum }) => quorum === undefined).map(strongRecord);
 }
 

@@ -91,7 +91,7 @@ function conditionOptions(condition: VersionCondition | undefined): Pick<SetOpti
 }
 
 /** Tells which write a value is from, and whether it is whole. */
-export function fingerprint(value: string): string {
+function fingerprint(value: string): string {
   const [name = ''] = value.slice(0, 40).split(' ', 1);
   return `${name}/${createHash('sha256').update(value).digest('hex').slice(0, 16)}`;
 }

@@ -47,7 +47,7 @@ export type AtomicReadResult =
 export type GetBatchResult = readonly (Extract<GetResult, { outcome: 'found' | 'absent' }> | undefined)[];
 
 /** The most bytes of values that an atomic read returns. The answer must fit into one frame. */
-export const maxAtomicReadBytes: number = 3 * 1024 * 1024;
+const maxAtomicReadBytes: number = 3 * 1024 * 1024;
 
 export interface AtomicLimits {
   readonly keys: number;

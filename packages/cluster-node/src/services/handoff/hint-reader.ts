@@ -113,11 +113,11 @@ export class HintReader {
   }
 }
 
-export function newestOf(records: readonly (StoredRecord | undefined)[]): StoredRecord | undefined {
+function newestOf(records: readonly (StoredRecord | undefined)[]): StoredRecord | undefined {
   return records.reduce((a, b) => (a === undefined || (b && compareMetas(b.meta, a.meta) > 0) ? b : a), undefined);
 }
 
 /** The storage range of up to `limit` hints of the group, after the key `after`. */
-export function hintsBehind(hints: HintsOfRange, after: Uint8Array | undefined, limit: number): IteratorOptions {
+function hintsBehind(hints: HintsOfRange, after: Uint8Array | undefined, limit: number): IteratorOptions {
   return { ...hintRange(hints), ...(after && { gt: encodeHintKey({ ...hints, key: after }) }), limit };
 }

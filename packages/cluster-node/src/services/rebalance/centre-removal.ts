@@ -39,7 +39,7 @@ interface ChangedKeyspace {
   readonly writeLevel?: 'all';
 }
 
-export function membersIn({ members }: TopologyState, dataCentres: readonly string[]): TopologyMember[] {
+function membersIn({ members }: TopologyState, dataCentres: readonly string[]): TopologyMember[] {
   return members.filter(({ dataCentre }) => dataCentre !== undefined && dataCentres.includes(dataCentre));
 }
 

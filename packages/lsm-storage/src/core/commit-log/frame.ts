@@ -48,7 +48,7 @@ export interface FramePlace {
 
 /** The largest batch. The largest frame body is a full group followed by such a batch. */
 export const MAX_BATCH_BYTES: number = 64 * 1024 * 1024;
-export const MAX_BODY_BYTES: number = GROUP_BYTES + MAX_BATCH_BYTES + MAX_VALUE_BYTES + 2 * MAX_KEY_BYTES;
+const MAX_BODY_BYTES: number = GROUP_BYTES + MAX_BATCH_BYTES + MAX_VALUE_BYTES + 2 * MAX_KEY_BYTES;
 
 /** Writes the frame header into the room at the start of the first part. Returns the size of the frame. */
 export function finishGroup(parts: readonly Uint8Array[], place: FramePlace): number {

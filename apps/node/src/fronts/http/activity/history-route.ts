@@ -87,7 +87,7 @@ export function addHistoryRoute(app: Hono<{ Bindings: HttpBindings }>, { member 
   );
 }
 
-export function viewHistory({ atMs, stepMs, periods, missing }: CollectedHistory): HistoryView {
+function viewHistory({ atMs, stepMs, periods, missing }: CollectedHistory): HistoryView {
   const byEnd = new Map<number, MeasuredPeriod[]>();
   for (const period of periods) {
     const same = byEnd.get(period.endMs) ?? [];

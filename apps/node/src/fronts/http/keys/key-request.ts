@@ -59,7 +59,7 @@ export interface IncrementRequest extends RequestOptions {
 }
 
 /** The path of an increment ends with this, after the key. */
-export const incrementStep = '/increment';
+const incrementStep = '/increment';
 
 /** @throws Problem */
 export function readIncrementRequest(incoming: IncomingMessage): IncrementRequest {
@@ -172,7 +172,7 @@ const checked = 'an atomic change has its conditions in the body, as operations 
 const refusedInAtomicRequests = { ...refusedInBodies, 'if-match': checked, 'if-none-match': checked };
 
 /** Refuses headers that a write would otherwise silently ignore. @throws Problem NOT_SUPPORTED */
-export function checkWriteHeaders(incoming: IncomingMessage): void {
+function checkWriteHeaders(incoming: IncomingMessage): void {
   refuse(incoming, refusedInWrites);
 }
 

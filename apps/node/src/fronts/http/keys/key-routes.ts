@@ -21,7 +21,7 @@ export interface KeyRoutesDependencies extends EntranceDependencies {
 }
 
 /** The pattern also matches an empty key and one with slashes, so that they get a specific error and not a 404. */
-export const keyPath = '/v1/keyspaces/:keyspace/keys/:key{.*}';
+const keyPath = '/v1/keyspaces/:keyspace/keys/:key{.*}';
 
 const incrementPath = '/v1/keyspaces/:keyspace/keys/:key{.*}/increment';
 
