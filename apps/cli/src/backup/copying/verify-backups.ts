@@ -142,5 +142,5 @@ function describeTimes({ created, latest, index }: BackupSpan): string {
   const made = `made ${created.toISOString()}`;
   if (latest <= created) return made;
   if (index?.marks === undefined) return `${made}; its log until ${latest.toISOString()} has no checksums to verify`;
-  return `${made}, with the writes until ${latest.toISOString()}`;
+  return `${made}, with the data written until ${latest.toISOString()}`;
 }

@@ -104,7 +104,7 @@ it('is read to its end where no moment is named, and not needed for the moment o
   await follow('next', backup);
   await values.set('key', 'new');
   const until = await fetchNow(backup);
-  expect(await restoreFrom('--keyspace', 'default')).toContain(`with the writes until ${until.toISOString()}`);
+  expect(await restoreFrom('--keyspace', 'default')).toContain(`with the data written until ${until.toISOString()}`);
   expect(await values.get('key')).toBe('new');
   await expect(restoreFrom('--keyspace', 'shop')).rejects.toThrow(
     'choose one of default, or an earlier time with --at',

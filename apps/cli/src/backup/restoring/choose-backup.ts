@@ -142,7 +142,7 @@ function namedKeyspaces({ name: backup, document, log }: ChosenBackup, names: re
 }
 
 export function describeChoice({ name, document, log }: ChosenBackup): string {
-  const more = log === undefined ? '' : `, with the writes until ${log.until.toISOString()}`;
+  const more = log === undefined ? '' : `, with the data written until ${log.until.toISOString()}`;
   return `backup ${name}, made ${document.created}${more}`;
 }
 

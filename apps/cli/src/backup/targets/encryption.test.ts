@@ -49,7 +49,7 @@ it('files and logs have no plain text, and the private key restores both', async
   for (const secret of [early.subarray(0, 32), late])
     expect([plain.includes(secret), stored.includes(secret)]).toEqual([true, false]);
 
-  expect(await verify()).toMatch(/is good: .* with the writes until .*--key-file tests your key/);
+  expect(await verify()).toMatch(/is good: .* with the data written until .*--key-file tests your key/);
   expect(await verify('--key-file', file)).toContain('your key decrypts it');
   await values.deleteMany(['early', 'late']);
   await restoreFrom('--key-file', file);

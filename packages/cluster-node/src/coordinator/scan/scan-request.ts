@@ -158,7 +158,7 @@ function presentPartitions(
   const [first, end] = [Math.max(allowed[0], partition * parts), Math.min(allowed[1], (partition + 1) * parts)];
   if (first < end) return [first, end];
   const found = `the cursor names partition ${partition}, which is not in this scan`;
-  throw new RequestError('INVALID_CURSOR', `${found}: restart the scan without a cursor`);
+  throw new RequestError('INVALID_CURSOR', `${found}: begin without it`);
 }
 
 function boundsOf({ prefix = new Uint8Array(0), gt, gte, lt, lte }: ScanRequest): ScanBounds {
