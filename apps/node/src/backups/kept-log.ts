@@ -16,7 +16,7 @@ export interface LogSegment {
 }
 
 export interface KeptSegments {
-  /** Milliseconds since 1970, by the clocks and stamps of all members. The segments hold every write acknowledged before this time. */
+  /** The cluster's current time, in milliseconds since 1970. The segments hold every write acknowledged before this time. */
   readonly nowMs: number;
   /** The oldest first. */
   readonly segments: readonly LogSegment[];

@@ -355,7 +355,7 @@ export function readConfig(args: readonly string[], environment: NodeJS.ProcessE
   return { ...checked.data, memoryBudget };
 }
 
-/** Only warns if the path exists: the node may have its data there. */
+/** Returns an error message if the path looks like a URL. If such a path exists it may hold the node's data, so this only warns. */
 function describeUrlFault(name: string, path: unknown, warn: Warn | undefined): string | undefined {
   const url = typeof path === 'string' ? findUrlAsPath(path) : undefined;
   if (url?.existing === undefined) return url?.message;

@@ -73,7 +73,7 @@ describe('in a store with many files', { tags: 'thorough' }, () => {
 
   afterEach(() => clock.until(engine.close()));
 
-  it('put() and stats() touch no file description', async () => {
+  it('put() and stats() do not read the metadata of any file', async () => {
     expect(await filesTouchedBy(() => engine.put(keyAt(1), VALUE))).toBe(0);
     expect(await filesTouchedBy(() => engine.stats())).toBe(0);
   });

@@ -71,7 +71,10 @@ export class ReplicaLoad {
     return this.inFlight < extra + this.#recentAnswers * fading(now - this.#heardAt);
   }
 
-  /** How long the requests in flight have waited in the replica's queues. A single one, or overtaken ones, may just be slow. */
+  /**
+   * Estimates how long the requests in flight have waited in the replica's queues. A single request, or requests that later
+   * ones have overtaken, may just be slow, and are no evidence of a queue.
+   */
   waitedMs(now: number): number {
     if (this.inFlight < 2) return 0;
     const meanAskedAt = this.#askedAtSum / this.inFlight;

@@ -92,7 +92,7 @@ describe('chooseReplica', () => {
     expect(burst(speeds, 400, 0)).toBeCloseTo(100, -1);
   });
 
-  it('gives a new replica more requests at once as it answers', () => {
+  it('allows a new replica more concurrent requests with each round of answers', () => {
     const speeds = { first: new ReplicaSpeed(), other: replicaOf(1, 1000) };
     const shares = [0, 1, 2, 3].map((now) => {
       const share = burst(speeds, 100, now);
@@ -125,7 +125,7 @@ describe('ReplicaSpeed: when a request counts as late', () => {
     expect(new ReplicaSpeed().lateMs(new ReplicaSpeed(), 0)).toBe(Infinity);
   });
 
-  it('isLate() is false while requests at the spare have waited as long', () => {
+  it('isLate() is false if the spare replica has equally old unanswered requests', () => {
     const [speed, spare] = [replicaOf(2), replicaOf(2)];
     ask(spare, 2, 0);
     expect([9, 500].map((now) => speed.isLate(spare, 0, now))).toEqual([false, false]);

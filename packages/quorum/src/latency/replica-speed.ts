@@ -39,7 +39,7 @@ export class ReplicaSpeed {
   #earlierPeakMs = 0;
   #answersInBlock = 0;
   #heardAt = longAgo;
-  /** The last request or answer. A request restores the faded mean, so a slow replica is tried with one request at a time. */
+  /** The time of the last request or answer. The mean latency fades from then on, so a slow replica is retried one request at a time. */
   #usedAt = longAgo;
   /** True from a refusal until the next answer. */
   #hasFailed = false;

@@ -104,7 +104,7 @@ describe('a page at a node with a certificate', () => {
   const withCertificate = { cert: administrator.cert, key: administrator.key };
   const origin = 'https://other.example';
 
-  it("may use its user's certificate only if --cors names its origin, or it is the node's own", async () => {
+  it("may use the browser's client certificate only if its origin is in --cors or is the node's own origin", async () => {
     const own = `127.0.0.1:${secured.ports[0]}`;
     for (const allowed of [named, `https://${own}`]) {
       expect(await outcomeOf(secured, { ...withCertificate, origin: allowed })).toBe('connected');
@@ -116,7 +116,7 @@ describe('a page at a node with a certificate', () => {
     }
   });
 
-  it('has the rights of its token, and none without one', async () => {
+  it('gets the rights of its token, and UNAUTHENTICATED without a valid token', async () => {
     const body = JSON.stringify({ name: 'page', allow: [{ verbs: ['get'] }] });
     const made = await send({ port: secured.ports[0]!, method: 'POST', path: '/v1/access', tls: administrator, body });
     const { token } = JSON.parse(made.body.toString()) as { token: string };

@@ -158,7 +158,7 @@ describe('a write in a strong keyspace', () => {
     expect(changes()).toHaveLength(3);
   });
 
-  it('gets a new stamp if its only attempt is answered as forgotten', async () => {
+  it('is retried with a new stamp if the reply to its only attempt has the reason `forgotten`', async () => {
     let tries = 0;
     cluster.everywhere((message, node) => {
       tries += 1;

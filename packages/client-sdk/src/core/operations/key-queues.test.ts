@@ -180,7 +180,7 @@ describe('writes to a key of a strong keyspace', () => {
     expect(cluster.time.now).toBeLessThan(20);
   });
 
-  it('share a conflict only if they have its condition, and were called before its request was sent', async () => {
+  it('share the CONFLICT of an earlier write only if they have the same condition, and were called before that write was sent', async () => {
     const conflict = { type: 'change-reply', outcome: 'conflict', receipt: cluster.receipt(2, 2) } as const;
     let conflicts = 0;
     const decide: Behaviour = (change, node) =>
@@ -278,7 +278,7 @@ describe('writes to a key of an eventual keyspace', () => {
     expect(applied.at(-1)).toBe('2');
   });
 
-  it('stay below a later write that was aborted in flight, and do not fail', async () => {
+  it('succeed without overwriting a later write that was aborted in flight', async () => {
     const abort = new AbortController();
     let refusals = 1;
     cluster.everywhere((message, node) => {
@@ -307,7 +307,7 @@ describe('queued calls', () => {
     expect(new Set(await outcomes(calls))).toEqual(new Set(['UNREACHABLE rejected']));
   });
 
-  it('blame earlier calls, not idle nodes, for a timeout behind a slow update', async () => {
+  it('name the earlier calls for the key in the TIMEOUT error if they time out behind a slow update', async () => {
     const first = strong.update('k', () => new Promise<number>((done) => cluster.time.set(4000, () => done(1))));
     const second = strong.update('k', () => 2, { timeoutMs: 3000 });
     expect(await outcomes([first, second])).toEqual(['ok', 'TIMEOUT rejected']);

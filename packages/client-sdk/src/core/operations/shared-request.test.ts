@@ -128,7 +128,7 @@ describe('the waiting writes of a strong key', () => {
     expect(requests.map(({ length }) => length)).toEqual([1, 2, 2, 1]);
   });
 
-  it('skip a backlog of 100 kB values in one round trip', async () => {
+  it('send only two requests in sequence for 200 sets of 100 kB, because overwritten values are skipped', async () => {
     const value = 'x'.repeat(100_000);
     expect(await roundTripsOf(() => times(200, () => strong.set('k', value, { timeoutMs: 300 })))).toBe(2);
   });
@@ -141,7 +141,7 @@ describe('the waiting writes of a strong key', () => {
     expect(requests.map(({ length }) => length)).toEqual([1, 2, 1]);
   });
 
-  it('keep their default timeout beside a call with a long one, while other keys make progress', async () => {
+  it('fail at their default timeout, even if a call with a longer timeout waits with them and other keys make progress', async () => {
     disturb('+2', ...times(1000, () => refuse('NOT_READY')));
     let outcome: string | undefined;
     void Promise.allSettled([
@@ -204,11 +204,14 @@ describe('in an outage', () => {
   it.each([
     [{ timeoutMs: 1000 }, 60, 4],
     [{}, 200, 3],
-  ])('only one write in each timeout ends as unknown, with the options %o', async (options, count, unknown) => {
-    cluster.everywhere(silence);
-    const ended = await keepCharging(count, options);
-    expect([countOf(ended, 'unknown'), countOf(ended, 'rejected')]).toEqual([unknown, count - unknown]);
-  });
+  ])(
+    'only one write per timeout period ends with an unknown outcome, with the options %o',
+    async (options, count, unknown) => {
+      cluster.everywhere(silence);
+      const ended = await keepCharging(count, options);
+      expect([countOf(ended, 'unknown'), countOf(ended, 'rejected')]).toEqual([unknown, count - unknown]);
+    },
+  );
 
   it('few writes end as unknown if the nodes use up their time and reject them', async () => {
     cluster.everywhere(undecided);
@@ -300,7 +303,7 @@ describe('a shared request', () => {
     decisions: changesIn(message).slice(0, 1).map(decide),
   });
 
-  it('gets no new stamps after a lost reply, and ends as unknown at once if the key has forgotten it', async () => {
+  it('keeps its stamps after a lost reply, and fails at once with WRITE_UNKNOWN if the retry is answered with `forgotten`', async () => {
     disturb('+2', loseReply, forget);
     expect(await outcomes(times(3, (n) => charge(n + 1)))).toEqual(['ok', ...times(2, () => 'WRITE_UNKNOWN unknown')]);
     expect(applied).toEqual(['+1', '+2', '+3']);
@@ -319,7 +322,7 @@ describe('a shared request', () => {
     ]);
   });
 
-  it('succeeds even if the key answers forgotten to every stamp that is in the past on arrival', async () => {
+  it('succeeds even if the nodes answer `forgotten` to every stamp that is older than their clock', async () => {
     cluster.everywhere((message, node) => {
       const isOld = changesIn(message)[0]!.operation.ms < cluster.time.clock.wallMs();
       return (isOld ? forget : serve)(message, node);

@@ -138,26 +138,32 @@ describe('an update', () => {
 });
 
 describe('a writer of a busy key', () => {
-  it.each(['update', 'touch'] as const)('claims a turn when its %s keeps losing', async (method) => {
-    const locks = (await cluster.connect()).keyspace('locks');
-    const read = found(cluster, 'text/plain', encoder.encode('1'));
-    let hasTurn = false;
-    cluster.everywhere((message, node) => {
-      if (message.type !== 'change') return read(message, node);
-      const outcome = hasTurn ? 'applied' : 'conflict';
-      hasTurn = message.wantsTurn === true;
-      return { type: 'change-reply', outcome, version: version(1), receipt: cluster.receipt(2, 2) };
-    });
-    await cluster.settle<unknown>(method === 'touch' ? locks.touch('n') : locks.update('n', add));
-    expect(cluster.nodes.flatMap((node) => node.got('change'))).toHaveLength(3);
-  });
+  it.each(['update', 'touch'] as const)(
+    'asks for priority with wantsTurn when its %s keeps getting conflicts',
+    async (method) => {
+      const locks = (await cluster.connect()).keyspace('locks');
+      const read = found(cluster, 'text/plain', encoder.encode('1'));
+      let hasTurn = false;
+      cluster.everywhere((message, node) => {
+        if (message.type !== 'change') return read(message, node);
+        const outcome = hasTurn ? 'applied' : 'conflict';
+        hasTurn = message.wantsTurn === true;
+        return { type: 'change-reply', outcome, version: version(1), receipt: cluster.receipt(2, 2) };
+      });
+      await cluster.settle<unknown>(method === 'touch' ? locks.touch('n') : locks.update('n', add));
+      expect(cluster.nodes.flatMap((node) => node.got('change'))).toHaveLength(3);
+    },
+  );
 
   it.each([
     [3, 'waited behind other changes'],
     [1, "needed 2 of the key's owners to agree, got 1"],
-  ])('blames the owners only if too few have answered (%i)', async (got, message) => {
-    const receipt = cluster.receipt(2, got);
-    cluster.everywhere(() => ({ type: 'change-reply', outcome: 'unavailable', reason: 'deadline', receipt }));
-    expect((await cluster.failure(kv.keyspace('locks').set('n', 1))).message).toContain(message);
-  });
+  ])(
+    'gets a timeout message that names the owners as the cause only if too few of them answered (%i)',
+    async (got, message) => {
+      const receipt = cluster.receipt(2, got);
+      cluster.everywhere(() => ({ type: 'change-reply', outcome: 'unavailable', reason: 'deadline', receipt }));
+      expect((await cluster.failure(kv.keyspace('locks').set('n', 1))).message).toContain(message);
+    },
+  );
 });

@@ -60,7 +60,7 @@ describe('many calls at once', () => {
     expect(busy).toBeGreaterThan(100);
   });
 
-  it('with a backlog limit all succeed as one burst, but a later such call is refused while the backlog lasts', async () => {
+  it('with maxBacklogMs all succeed as one burst, but a later call with that option gets BUSY while the backlog lasts', async () => {
     for (const node of cluster.nodes) node.worksForMs = 2000;
     const options = { [Symbol.for('kv.maxBacklogMs')]: 1000 };
     const burst = Array.from({ length: 12 }, (_, n) => values.set(`${n}`, large, options));
@@ -229,7 +229,7 @@ describe('many calls at once', () => {
     expect(cluster.nodes.filter((node) => node.got('atomic-change').length > 0)).toHaveLength(2);
   });
 
-  it('outlast their default timeout to learn their outcome, while the nodes refuse other calls as busy', async () => {
+  it('keep retrying a write with an unknown outcome beyond the default timeout, while the nodes refuse other calls as busy', async () => {
     const [written, busy] = [writeReply(cluster, 'applied'), refuse('BUSY')];
     const busyUntil = cluster.time.now + 12_000;
     cluster.everywhere((message, node) => {

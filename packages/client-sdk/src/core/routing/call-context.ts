@@ -103,8 +103,8 @@ export class CallClock {
   }
 
   /**
-   * Nothing is sent before the event loop turns. A program that makes thousands of calls at once would otherwise use up
-   * their time itself.
+   * Starts the timeout at the next turn of the event loop, because nothing is sent before then. Otherwise a program that makes
+   * thousands of calls at once would use up their timeouts itself.
    */
   #awaitEventLoop(call: CallContext): void {
     this.#begun.push(call);

@@ -173,7 +173,7 @@ describe('a write that is tried again', () => {
     expect(cluster.time.now - startedAt).toBeLessThan(2600);
   });
 
-  it('is rejected if the window of its link is full for half of its time', async () => {
+  it('fails as BUSY and rejected if the send window of its connection stays full for half of its timeout', async () => {
     cluster = new FakeCluster(1);
     values = (await cluster.connect()).keyspace();
     cluster.node(0).worksForMs = 1000;
@@ -393,7 +393,7 @@ describe('a write that one node refuses while another has not answered yet', () 
     expect(cluster.time.now - startedAt).toBeLessThan(200);
   });
 
-  it('outlasts busy nodes with a default timeout, although a frozen node may have it', async () => {
+  it('is retried beyond the default timeout while nodes are busy, even if a frozen node may have received the write', async () => {
     const busyUntil = cluster.time.now + 20_000;
     cluster.everywhere((message, node) => {
       if (firstAsked(node)) node.worksForMs = 60_000;

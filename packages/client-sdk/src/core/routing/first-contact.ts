@@ -89,7 +89,7 @@ export async function tryEachOnce(
 
 interface Schedule {
   readonly nodes: readonly string[];
-  /** The addresses share this time for their head starts. */
+  /** The first attempts at the addresses start one after another, all within this time. */
   readonly startWithinMs: number;
   /** How long an address that has failed is tried again. */
   readonly retryForMs: number;

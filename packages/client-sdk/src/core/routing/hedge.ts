@@ -183,7 +183,7 @@ export class Hedge {
     return true;
   }
 
-  /** True if a second attempt would only add to a lack of CPU time. */
+  /** True if the cluster is overloaded or this node is known to be slow. A second attempt would then only add load. */
   #isKnownSlow(session: Session, now: number): boolean {
     return this.#dependencies.queue.isOverloaded(now) || session.delayMs > this.#delayMs;
   }

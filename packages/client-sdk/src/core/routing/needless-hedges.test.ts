@@ -103,7 +103,7 @@ it('a get is sent once if all nodes have a queue, and its node takes a little lo
   expect((await watch(read)).asked).toHaveLength(1);
 });
 
-it('a late get hedges sooner within the budget, if the next node has a queue', async () => {
+it('a get at a silent node hedges within 150 ms if the hedge budget allows, even if the next node has a queue', async () => {
   const first = await withQueues(40);
   first.behaviour = () => 'silence';
   expect((await watch(read)).ms).toBeLessThan(150);

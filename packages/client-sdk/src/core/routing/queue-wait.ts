@@ -51,9 +51,7 @@ export class QueueWait {
     this.#terms.over(error);
   }
 
-  /**
-   * Fails the wait when the time of the call is over. Time in which nodes answered may postpone the deadline, and then the wait goes on.
-   */
+  /** Sets a timer that fails the wait at the call's deadline. If answers of nodes have postponed the deadline, the timer is set again. */
   #watchTime(): Timer {
     return this.#ports.timers.set(Math.max(0, this.#leftMs), () => {
       this.#countWait(this.#ports.heardAt());

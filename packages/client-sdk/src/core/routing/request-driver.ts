@@ -47,7 +47,7 @@ export interface RequestDriverDependencies extends HedgeDependencies {
 const maxHeadStartMs = 100;
 const never = Number.POSITIVE_INFINITY;
 
-/** How much sooner than the call an attempt times out at its node. */
+/** The margin by which the deadline sent to a node precedes the deadline of the call. */
 function headStartMs(remainingMs: number): number {
   return Math.min(maxHeadStartMs, remainingMs / 10);
 }
@@ -346,7 +346,8 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates, Requ
     this.#countBusyTime(isBusy);
     if (isBusyWrite && !isInDoubt && this.#beginWithinMs === 0) return this.#fail(error);
     if (isBusy) peers.at(ended.session.address).busyAt = queue.busyAt;
-    // Another busy node would forward a strong write to the first, and a silent node would leave any write in doubt.
+    // After BUSY, go back to the best node unless the next node is ready. Another busy node would only forward a strong write to the
+    // first, and a silent node would leave the outcome of any write unknown.
     const next = isBusyWrite && this.#attempts.best();
     if (next && peers.at(next).condition !== 'ready') this.#attempts.startOver();
     const backoffMs = this.#attempts.backoffMs(isBusy);

@@ -98,7 +98,7 @@ export class SendQueue {
   }
 
   /**
-   * Returns undefined if a new call may {@link enter}. Otherwise the promise resolves when the call must fail.
+   * Returns undefined if a new call may {@link enter}. Otherwise returns a promise, and the call must fail when that resolves.
    * @param key undefined unless the call has exactly one key
    */
   refusalFor(kind: Kind, terms: WaitTerms, keyspace: string, key: Key | undefined): Promise<void> | undefined {
@@ -176,7 +176,7 @@ export class SendQueue {
       for (const waiting of [...read.all, ...write.all]) waiting.fail(closedError());
   }
 
-  /** @param leaving the number of requests of this kind that do not count */
+  /** @param leaving the number of requests of this kind that are about to leave, and so do not count as in flight */
   #hasRoom(kind: Kind, leaving = 0, bytes = this.#bytesInFlight): boolean {
     const { read, write } = this.#inFlight;
     const limit = this.#limit.requests;

@@ -103,7 +103,7 @@ describe('WriteClock', () => {
     expect(clock.stamp()).toMatchObject({ ms: observed.ms, counter: 2 });
   });
 
-  it('stamps below a version only after three seconds of refusals in which no node knew it', () => {
+  it('stops stamping above an observed version only after three seconds of refusals by nodes that do not know that version', () => {
     const { clock, pass, cluster } = machine(0);
     const observed = { ms: cluster() + 86_400_000, counter: 1 };
     const refuseAfter = (ms: number): number => {

@@ -77,7 +77,7 @@ export class WriteClock {
     this.#node = { nodeMs, ...this.#ownClocks() };
   }
 
-  /** Records a version that exists. Later stamps are higher, whichever clock issued it, while some node knows it. */
+  /** Records an existing version. Later stamps are higher than this version, as long as some node still knows the version. */
   observed(stamp: Stamp): void {
     this.#hlc.merge(stamp);
     this.#observed = later(this.#observed, stamp);

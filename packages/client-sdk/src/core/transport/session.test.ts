@@ -242,7 +242,7 @@ describe('Session', () => {
     expect(session.isStuck).toBe(true);
   });
 
-  it('is not stuck before the deadline that the node got, however early the request is abandoned', async () => {
+  it('isStuck stays false until the deadlineMs of an abandoned request is overdue, however early the request was abandoned', async () => {
     greet();
     const forget = Array.from({ length: 7 }, (_, n) => ask(`${n}`, mebibyte, undefined, { deadlineMs: 60_000 }));
     await time.pass(1000);

@@ -38,7 +38,7 @@ export interface LoggedGroup {
   readonly entries: number;
 }
 
-/** The opening of the store that writes this log. */
+/** Identifies the writer of this log. Each time that the store is opened counts as a new writer. */
 export interface LogWriter {
   /** The identity in its segment headers. */
   readonly identity: number;
@@ -64,7 +64,7 @@ const MAX_EXTENT_BYTES = 8 * 1024 * 1024;
 
 /** Zeros are written up to the next multiple of this size. More would be a noticeable pause for the waiting writers. */
 const ZEROS: Uint8Array = new Uint8Array(256 * 1024);
-/** The first step is short, because many segments get only a few groups, as in a short opening or after an erasure. */
+/** The first preallocation is small, because many segments get only a few groups, as when the store is soon closed or erased. */
 const FIRST_ZEROS_BYTES = 16 * 1024;
 /** Zeros are written only if this many groups fit into them. For larger groups they cost as much as they save. */
 const MIN_GROUPS_AHEAD = 4;

@@ -237,7 +237,7 @@ export class Compactor {
     if (this.#failure !== undefined) throw this.#failure;
   }
 
-  /** Adds no delay to `running`, so that the caller can start its work before any other does. */
+  /** Counts the caller as waiting. Returns `running` itself, because a derived promise would let another caller start first. */
   #waitFor(running: Promise<void>): Promise<void> {
     this.#waiting++;
     void running.then(() => this.#waiting--);
@@ -384,9 +384,7 @@ export class Compactor {
     }
   }
 
-  /**
-   * True if a compaction failed on a full disk. Then this frees space, or else halves the size limit for the next one.
-   */
+  /** If a compaction failed on a full disk, frees space or else halves the size limit of the next compaction, and returns true. */
   async #prepareRetry(plan: CompactionPlan, runs: readonly RunOutline[]): Promise<boolean> {
     if (this.#stopped || !isDiskFull(this.#failure)) return false;
     const { fragmentBytes } = this.#use.budget;

@@ -10,8 +10,8 @@ import type { SortedRun } from '../sorted-run/sorted-run.ts';
 import type { Store } from '../store/store.ts';
 
 /**
- * The newest run that has range tombstones, and all older ones. Flushes and merges of newer runs change nothing of what
- * these tombstones delete, so the results stay.
+ * The estimates for the newest run that has range tombstones, and all older runs. Flushes and merges of newer runs do not
+ * change which data these tombstones delete, so the estimates stay valid.
  */
 interface UnderRanges {
   readonly runs: readonly Run[];

@@ -107,8 +107,8 @@ export class Flusher {
   }
 
   /**
-   * Calls `flushed` when the runs have this memtable and no later one. That never happens if a full disk makes it flush
-   * a later one in the same run. Each call replaces the last.
+   * Calls `flushed` once this memtable, and no later memtable, has been flushed. There is no call if a full disk makes the
+   * flusher write a later memtable into the same run. Each call of this method replaces the previous one.
    */
   whenFlushed(memtable: Memtable, flushed: () => void): void {
     this.#watched = { memtable, flushed };

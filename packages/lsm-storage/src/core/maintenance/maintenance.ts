@@ -20,7 +20,10 @@ import type { Reserve } from './reserve.ts';
 const SPARE_LOG_BYTES = 1024 * 1024;
 /** The reserve is resized after this much log growth, because the disk may fill before the first flush ends. */
 const RESERVED_LOG_BYTES = 4 * 1024 * 1024;
-/** Each opening that writes adds a segment to the memtable, and each later opening reads them all until a flush. */
+/**
+ * A memtable with this many log segments is flushed early. Every open() that is followed by a write adds a segment, and
+ * recovery must read them all.
+ */
 export const MAX_SEGMENTS = 16;
 /** The disk space that a flush takes beyond its entries, mostly for the edit of the manifest. */
 const FLUSH_OVERHEAD_BYTES = 1024 * 1024;

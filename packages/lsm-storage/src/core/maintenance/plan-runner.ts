@@ -48,7 +48,7 @@ interface Pass {
   freedValueBytes: number;
 }
 
-/** A compaction up to this many fragments writes one file, as a flush of that size does. */
+/** A compaction no larger than this many fragments writes a single file, as a flush of that size does. */
 const UNDIVIDED_FRAGMENTS = 2;
 
 export class PlanRunner {

@@ -68,7 +68,7 @@ export class Reclaimer {
   #sleptAt = -1;
   /** The number of deletions in the active memtable. */
   #deletions = 0;
-  /** When that number last changed. Each check resets it, so a clock that stands still cannot keep the checks going. */
+  /** When `#deletions` last changed. Each check resets this time, so that checks do not repeat for ever if the clock stands still. */
   #deletedAt = -Infinity;
   /** How often the reclaimer has waited for further deletions. */
   #delays = 0;

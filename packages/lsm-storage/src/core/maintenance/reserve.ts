@@ -22,11 +22,12 @@ const MIN_STORE_BYTES = 4 * MIB;
 /** Enough for a new log segment and the pages of a manifest edit. */
 const MIN_BYTES = MIB / 2;
 /**
- * The larger share applies until a memtable fits. Without a flush, the log cannot shrink and no deletion frees space.
+ * The reserve takes this larger share of the store's size until it can hold a memtable. Without room for a flush, the log
+ * cannot shrink and no deletion frees space.
  */
 const FIRST_SHARE = 1 / 4;
 const SHARE = 1 / 16;
-/** It shrinks only when it is too large by this factor. */
+/** The reserve shrinks only when it is too large by this factor. */
 const SLACK = 2;
 
 export interface ReserveDependencies {

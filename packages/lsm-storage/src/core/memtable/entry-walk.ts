@@ -39,7 +39,7 @@ export class EntryWalk {
     if (this.#order.changes !== this.#changes) this.goTo(key, false);
   }
 
-  /** Skips keys within a range while `isPassed` is true for the number of their first entry. */
+  /** Advances through the range until `isPassed` returns false. `isPassed` receives the number of each key's first entry. */
   pass({ from, to }: KeyRange, isPassed: (first: number) => boolean): void {
     const edge = this.#reverse ? from : to;
     const end = edge === undefined ? undefined : this.#order.placeAbove(edge, true);

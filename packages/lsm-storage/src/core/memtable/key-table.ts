@@ -124,7 +124,7 @@ export class KeyTable {
     this.#widenNumbers(2 * length - 1);
   }
 
-  /** The numbers in the slots get more bits, so the hashes keep fewer. */
+  /** Gives the entry number more bits of each slot, and the hash fewer. */
   #widenNumbers(numberMask: number): void {
     const narrowed = ~(numberMask & ~this.#numberMask);
     const slots = this.#slots;

@@ -44,7 +44,7 @@ export interface ApplyOptions extends ReadOptions {
     | undefined;
 }
 
-/** Gets the newest entry of each key, even if it is not acknowledged yet. Returns writes of these keys, or of new ones. */
+/** A callback that receives the newest entry of each key, even if unacknowledged, and returns writes to these keys or to new keys. */
 export type DecideBatch = (entries: readonly (Entry | undefined)[]) => readonly BatchOperation[];
 
 export interface StoreWriterDependencies {

@@ -63,7 +63,7 @@ export class WaitingWrites {
   }
 }
 
-/** `end` calls `forget`, and resolves `ended`. */
+/** Returns an `end` function, which calls `forget` and resolves the promise `ended`. */
 function ending(forget: () => void): { readonly ended: Promise<void>; readonly end: () => void } {
   let resolve = (): void => undefined;
   const ended = new Promise<void>((onEnd) => (resolve = onEnd));
