@@ -14,7 +14,7 @@ it('names running nodes and renames their data centre, and the keyspaces follow 
   expect(await kv('keyspace list')).toContain('zürich=3');
   expect(await kv('plan')).toContain('no replicas move');
   expect(await kv('keyspace change default --spread')).toContain('keyspace default is changed');
-  await expect(kv('keyspace change orders --spread')).rejects.toThrow('only a plain number can be spread');
+  await expect(kv('keyspace change orders --spread')).rejects.toThrow('only a plain number of replicas can be spread');
   await expect(kv('data-centre paris node-1')).rejects.toMatchObject({ code: 'NOT_SUPPORTED' });
   await expect(kv('data-centre paris --rename rome')).rejects.toMatchObject({ code: 'UNKNOWN_MEMBER' });
   await expect(kv('data-centre a=b --rename zürich')).rejects.toMatchObject({ code: 'INVALID_PARAMETER' });

@@ -146,7 +146,7 @@ function describeSkew(clockSpreadMs: number): string {
 
 function describeIncomplete({ incomplete }: PrefixResult, options: Options): string[] {
   if (incomplete.length === 0) return [];
-  const problem = `${counted(incomplete.length, 'key')} may lack siblings, and a second run skips them without --replace:`;
+  const problem = `${counted(incomplete.length, 'key')} may lack siblings; to restore them again, add --replace:`;
   return [problem, ...incomplete.map((key) => `  ${showKey(key, options)}`)];
 }
 

@@ -463,7 +463,7 @@ describe.skipIf(lacksChromium)(titled('the dashboard'), () => {
       await large.getByRole('searchbox', { name: 'Filter the keyspaces' }).fill('T-199');
       await expect.poll(() => keyspaces.allTextContents(), patiently).toEqual(['tenant-199']);
       await large.getByRole('link', { name: 'node-7', exact: true }).click();
-      await large.getByText('The node does not report.').waitFor();
+      await large.getByText('The node has not reported its activity.').waitFor();
       await large.getByRole('region', { name: 'Health' }).getByText('node-7 is down.').waitFor();
       await large.getByRole('link', { name: 'The ring' }).click();
       await large.getByText('8,192', { exact: true }).waitFor();

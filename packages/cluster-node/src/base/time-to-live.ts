@@ -26,7 +26,7 @@ export interface Expiry {
 export function deadlineOf({ ttlMs, deadline }: Expiry, keyspace: TopologyKeyspace, nowMs: number): number | undefined {
   const lastsMs = ttlMs ?? keyspace.ttlMs ?? 0;
   if (!(Number.isInteger(lastsMs) && lastsMs >= 0 && lastsMs <= maxTtlMs)) {
-    throw new RequestError('INVALID_TTL', `a time to live is 1 to 2^48-1 ms, or 0 for ever, got ${lastsMs}`);
+    throw new RequestError('INVALID_TTL', `a time to live must be 1 to 2^48-1 ms, or 0 for ever, got ${lastsMs}`);
   }
   if (deadline !== undefined) return Math.min(deadline, maxDeadlineMs);
   return lastsMs === 0 ? undefined : Math.min(Math.trunc(nowMs) + lastsMs, maxDeadlineMs);

@@ -74,7 +74,11 @@ export async function openNewNode(
 ): Promise<LocalNode> {
   const name = nameOf(number);
   const { to } = clusterLimits.nodes;
-  if (number > to) throw new LocalClusterError('INVALID_OPTION', `a cluster on one machine has at most ${to} nodes`);
+  if (number > to)
+    throw new LocalClusterError(
+      'INVALID_OPTION',
+      `a cluster on one machine must have at most ${to} nodes, got ${number}`,
+    );
   const known = readTopology(folder).members;
   const { joinAt, members } = await findRunning(folder, known, name);
   // If an earlier attempt to join was interrupted, the others expect the node at that address.

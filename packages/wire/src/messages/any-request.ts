@@ -44,7 +44,7 @@ const details = mapped<Readonly<Record<string, string>>, readonly Detail[]>(
   (laid) => {
     laid.forEach(({ name }, index) => {
       const before = laid[index - 1];
-      if (before !== undefined && before.name >= name) throw malformed('needed ascending names, got others');
+      if (before !== undefined && before.name >= name) throw malformed('names must be in ascending order');
     });
     return Object.fromEntries(laid.map((entry) => [entry.name, entry.text]));
   },

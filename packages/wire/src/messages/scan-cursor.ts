@@ -72,6 +72,6 @@ function hasChecksum(bytes: Uint8Array): boolean {
 
 /** Returns a view of the bytes that {@link withChecksum} got. @throws WireError MALFORMED */
 export function withoutChecksum(bytes: Uint8Array): Uint8Array {
-  if (!hasChecksum(bytes)) throw malformed('needed a cursor as it was given, got a corrupted one');
+  if (!hasChecksum(bytes)) throw malformed('the cursor is corrupted: pass it back unchanged');
   return bytes.subarray(0, -checksumBytes);
 }

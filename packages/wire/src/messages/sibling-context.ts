@@ -44,7 +44,7 @@ const entry: Layout<ContextEntry> = checked(struct<ContextEntry>({ actor: dotAct
 export const contextEntries: Layout<readonly ContextEntry[]> = checked(list(entry, maxContextActors), (entries) => {
   entries.forEach(({ actor }, index) => {
     const before = entries[index - 1];
-    if (before !== undefined && before.actor >= actor) throw malformed('needed ascending actors, got others');
+    if (before !== undefined && before.actor >= actor) throw malformed('actors must be in ascending order');
   });
 });
 

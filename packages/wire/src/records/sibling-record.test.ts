@@ -146,7 +146,7 @@ describe('a record of siblings', () => {
     const dangling = { ...first, context: new Map([[actors[0], 3]]) };
     expect(() => encodeSiblings(dangling)).toThrow('dots that the context covers');
     const doubled = { ...first, siblings: [...first.siblings, ...first.siblings] };
-    expect(() => encodeSiblings(doubled)).toThrow('ascending writes');
+    expect(() => encodeSiblings(doubled)).toThrow('writes must be in ascending order');
   });
 
   it('that is damaged is a WireError, or the one form of another set', () => {

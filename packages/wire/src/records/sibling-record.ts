@@ -173,8 +173,7 @@ function checkOrder({ context, siblings, writes }: Omit<Head, 'layout'>): void {
       if (dot.counter < 1 || dot.counter > known)
         throw malformed('needed dots that the context covers, got another one');
       const before = dots[index - 1];
-      if (before !== undefined && compareWrites(before, dot) >= 0)
-        throw malformed('needed ascending writes, got others');
+      if (before !== undefined && compareWrites(before, dot) >= 0) throw malformed('writes must be in ascending order');
     });
   }
 }

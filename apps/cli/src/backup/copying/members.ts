@@ -245,7 +245,7 @@ export function areTooFewLeft(
   centres: readonly string[],
 ): boolean {
   if (damaged === 0) return false;
-  // If a keyspace has only a total number of replicas, the data centre may have no spare one.
+  // If a keyspace has only a plain number of replicas, the data centre may have no spare one.
   const [local = 0, ...elsewhere] = centres.length === 0 ? [replicas] : centres.map((each) => dataCentres?.[each] ?? 0);
   const isLocal = mode !== 'strong' && local > 0;
   const uncopied = isLocal ? 0 : elsewhere.reduce((rest, copies) => rest - copies, replicas - local);

@@ -81,7 +81,9 @@ function Keyspaces({ figures }: FiguresProps): VNode {
   return (
     <Card title="Busiest keyspaces" aside="as the coordinator">
       {figures === undefined || figures.keyspaces.length === 0 ? (
-        <p class="body muted">{figures ? 'No requests in the last five seconds.' : 'The node does not report.'}</p>
+        <p class="body muted">
+          {figures ? 'No requests in the last five seconds.' : 'The node has not reported its activity.'}
+        </p>
       ) : (
         <table>
           <thead>

@@ -105,7 +105,7 @@ describe('a link whose peer is heard on the other connection', () => {
     pass(4);
     link.wake();
     pass(1);
-    expect(losses).toEqual(['the peer has connected again, and acknowledges no byte']);
+    expect(losses).toEqual(['the peer has reconnected, but acknowledges no data']);
   });
 });
 

@@ -128,7 +128,7 @@ export class PeerLink {
    * connection that is stuck now is dead: the peer has probably dialed because it heard nothing on that one.
    */
   wake(): void {
-    if (this.#acks?.isStuck === true) this.#stalled('the peer has connected again, and acknowledges no byte');
+    if (this.#acks?.isStuck === true) this.#stalled('the peer has reconnected, but acknowledges no data');
     this.#endBackoffBy(0);
   }
 

@@ -218,7 +218,9 @@ function altered(
   const present = centresOf(state, keyspace) ?? copiesWanted(state, keyspace);
   const copies = requestedCopies(change) ?? present;
   if (spreads && typeof copies !== 'number') {
-    refuseProblems([`keyspace ${name} has replicas by data centre, and only a plain number can be spread`]);
+    refuseProblems([
+      `keyspace ${name} already has replicas by data centre: only a plain number of replicas can be spread`,
+    ]);
   }
   // Programs repeat their settings at every start, so the same number alone moves nothing.
   if (nameOfCopies(copies) === nameOfCopies(present) && (!spreads || isSpread(state, keyspace, place(copies)))) {

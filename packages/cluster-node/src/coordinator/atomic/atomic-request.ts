@@ -70,14 +70,14 @@ export const limitsOf = ({ bulk }: AtomicOptions): AtomicLimits => (bulk === tru
  */
 export function checkedKeys(keys: readonly Uint8Array[], limits: AtomicLimits): Uint8Array[] {
   if (keys.length === 0 || keys.length > limits.keys) {
-    throw new RequestError('INVALID_KEYS', `an atomic request has 1 to ${limits.keys} keys, got ${keys.length}`);
+    throw new RequestError('INVALID_KEYS', `an atomic request must have 1 to ${limits.keys} keys, got ${keys.length}`);
   }
   for (const key of keys) checkKey(key);
   const bytes = keys.reduce((sum, key) => sum + key.length, 0);
   if (bytes > maxBytesOfKeys) {
     throw new RequestError(
       'INVALID_KEYS',
-      `the keys of an atomic request have at most ${maxBytesOfKeys} bytes, got ${bytes}`,
+      `the keys of an atomic request must have at most ${maxBytesOfKeys} bytes, got ${bytes}`,
     );
   }
   return keys.map(copyBytes);
@@ -102,11 +102,14 @@ export function checkedParts(
     limits,
   );
   if (new Set(keys.map((key) => nameOfKey({ partition: 0, keyspaceId: 0, key }))).size < parts.length) {
-    throw new RequestError('INVALID_KEYS', 'an atomic change has one part for each key, got two for the same key');
+    throw new RequestError(
+      'INVALID_KEYS',
+      'an atomic change must have only one part for each key, got two for the same key',
+    );
   }
   const bytes = parts.reduce((sum, { key, to }) => sum + key.length + (to?.type === 'put' ? to.value.length : 0), 0);
   if (bytes > limits.bytes) {
-    const limit = `the keys and values of an atomic change have at most ${limits.bytes} bytes`;
+    const limit = `the keys and values of an atomic change must have at most ${limits.bytes} bytes`;
     throw new RequestError('VALUE_TOO_LARGE', `${limit}, got ${bytes}`);
   }
   return parts.map(({ condition, to }, index) => {

@@ -14,16 +14,16 @@ const printableAscii = /^[\x20-\x7e]*$/;
 
 /** @throws RequestError KEY_EMPTY, KEY_TOO_LONG */
 export function checkKey(key: Uint8Array): void {
-  if (key.length === 0) throw new RequestError('KEY_EMPTY', `a key has 1 to ${maxKeyBytes} bytes, got none`);
+  if (key.length === 0) throw new RequestError('KEY_EMPTY', `a key must have 1 to ${maxKeyBytes} bytes, got none`);
   if (key.length > maxKeyBytes) {
-    throw new RequestError('KEY_TOO_LONG', `a key has 1 to ${maxKeyBytes} bytes, got ${key.length}`);
+    throw new RequestError('KEY_TOO_LONG', `a key must have 1 to ${maxKeyBytes} bytes, got ${key.length}`);
   }
 }
 
 /** @throws RequestError VALUE_TOO_LARGE */
 export function checkValue(value: Uint8Array, maxBytes: number): void {
   if (value.length <= maxBytes) return;
-  throw new RequestError('VALUE_TOO_LARGE', `a value has at most ${maxBytes} bytes, got ${value.length}`);
+  throw new RequestError('VALUE_TOO_LARGE', `a value must have at most ${maxBytes} bytes, got ${value.length}`);
 }
 
 /** Like {@link checkValue}, but applies the limit of a keyspace with siblings if that is lower. */

@@ -163,7 +163,7 @@ function presentPartitions(
 
 function boundsOf({ prefix = new Uint8Array(0), gt, gte, lt, lte }: ScanRequest): ScanBounds {
   if (prefix.length > maxKeyBytes) {
-    throw new RequestError('KEY_TOO_LONG', `a prefix has at most ${maxKeyBytes} bytes, got ${prefix.length}`);
+    throw new RequestError('KEY_TOO_LONG', `a prefix must have at most ${maxKeyBytes} bytes, got ${prefix.length}`);
   }
   for (const key of [gt, gte, lt, lte]) if (key !== undefined) checkKey(key);
   return narrowBounds({ prefix }, { gt, gte, lt, lte });

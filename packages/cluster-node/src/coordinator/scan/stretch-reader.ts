@@ -110,7 +110,7 @@ export class StretchReader {
     const message = this.groupScan(group, start, limit, groups);
     return this.#read(message, this.planOf(message.partition), () => {
       if (this.isGroup(group)) return this.planOf(message.partition);
-      throw new RequestError('NOT_READY', 'the partitions of a group have different owners now');
+      throw new RequestError('NOT_READY', 'the owners of some partitions changed during the scan');
     });
   }
 

@@ -171,7 +171,7 @@ export class DamageRepair implements Service {
     const restarted = await this.#parts.rebalancer.restartCopies(new Set(lost.records.map(({ range }) => range)));
     const checkUnsplit = (): void => {
       if (partitioningOf(topology().state) !== partitioning)
-        throw new StorageError('NOT_FOUND', 'the ranges have split');
+        throw new StorageError('NOT_FOUND', 'the partitions were split during the repair');
     };
     checkUnsplit();
     const records = lost.records.filter(({ range }) => !restarted.has(range));

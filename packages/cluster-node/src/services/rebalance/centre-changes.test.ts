@@ -181,7 +181,7 @@ describe('a keyspace with a plain number of replicas', () => {
   it('is spread only once, and not if it has counts', () => {
     const state = founded(twoSites, [{ name: 'own', replicas: { berlin: 3 } }]);
     expect(spread(state).elastic).toBe(state.elastic);
-    expect(() => spread(state, 'own')).toThrow('only a plain number can be spread');
+    expect(() => spread(state, 'own')).toThrow('only a plain number of replicas can be spread');
   });
 });
 

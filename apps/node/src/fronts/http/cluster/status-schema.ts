@@ -20,7 +20,7 @@ const dataCentreSchema = z.object({
   name: z.string(),
   reachable: z.boolean().meta({ description: "True if at least one of the data centre's nodes is alive." }),
   waitingWrites: count.meta({ description: 'Writes that live or suspected nodes keep as hints for the data centre.' }),
-  oldestWaitingMs: count.optional().meta({ description: 'The age of the oldest of these writes.' }),
+  oldestWaitingMs: count.optional().meta({ description: 'The age of the oldest hint for the data centre.' }),
   completeUntil: z.number().int().optional().meta({
     description:
       "The data centre's replicas hold all writes that were acknowledged before this moment, in milliseconds since 1970. Absent: not known.",

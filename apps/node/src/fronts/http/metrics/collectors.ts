@@ -60,7 +60,7 @@ export function addGateMetrics(registry: Registry, gate: MeasuredGate): void {
   );
   addForEach(
     'kv_credential_lifetime_seconds',
-    'Total lifetime of that token or certificate, in seconds.',
+    'Total lifetime of a token or client certificate, in seconds.',
     ({ createdMs, expiresMs }) => expiresMs - createdMs,
   );
   const help = 'Connections and requests refused because of who sent them, by reason.';
@@ -97,7 +97,7 @@ export function describeDurations(durations: Durations, waits?: Waits): string {
     ),
     describeHistogram(
       'kv_request_wait_seconds',
-      'The part of that time before the requests started, by operation.',
+      'Time that requests waited before they started, by operation.',
       waited,
     ),
   ].join('\n');

@@ -19,7 +19,7 @@ const measures: readonly Measure[] = [
   ],
   [
     'kv_data_centre_oldest_waiting_seconds',
-    'Age of the oldest of these writes.',
+    'Age of the oldest hint for the data centre.',
     ({ oldestWaitingMs = 0 }) => oldestWaitingMs / 1000,
   ],
   [

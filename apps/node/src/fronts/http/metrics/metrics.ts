@@ -54,10 +54,10 @@ const storageMetrics: Readonly<Record<StorageField, MetricName & { readonly tota
   compactions: { name: 'kv_storage_compactions_total', help: 'Compactions.', total: true },
   memtables: { name: 'kv_storage_memtables', help: 'Memtables, those being flushed included.' },
   valueFiles: { name: 'kv_storage_value_files', help: 'Files of values kept apart from their entries.' },
-  valueBytes: { name: 'kv_storage_value_bytes', help: 'Bytes of those files.' },
+  valueBytes: { name: 'kv_storage_value_bytes', help: 'Bytes of the value files.' },
   garbageBytes: {
     name: 'kv_storage_garbage_bytes',
-    help: 'Estimated bytes of overwritten and deleted values in those files.',
+    help: 'Estimated bytes of overwritten and deleted values in value files.',
   },
   reserveBytes: {
     name: 'kv_storage_reserve_bytes',
@@ -96,10 +96,10 @@ const storageMetrics: Readonly<Record<StorageField, MetricName & { readonly tota
 const storageSeconds = {
   diskReadMs: {
     name: 'kv_storage_disk_read_seconds_total',
-    help: 'Seconds from the start of these reads to their answers.',
+    help: 'Seconds that asynchronous reads from the disk took.',
   },
-  syncMs: { name: 'kv_storage_sync_seconds_total', help: 'Seconds that these syncs took.' },
-  stalledMs: { name: 'kv_storage_stalled_seconds_total', help: 'Seconds of such delays and stops.' },
+  syncMs: { name: 'kv_storage_sync_seconds_total', help: 'Seconds that syncs of the commit log took.' },
+  stalledMs: { name: 'kv_storage_stalled_seconds_total', help: 'Seconds that back-pressure held up writes.' },
 } as const;
 
 export class NodeMetrics {
@@ -160,13 +160,13 @@ export class NodeMetrics {
     this.#changeFeeds = new Gauge({ name: 'kv_change_feeds', help: 'Watchers of a prefix here.', registers });
     this.#repairDebt = new Gauge({
       name: 'kv_repair_debt_seconds',
-      help: 'How long ago a range was compared with another owner: the longest such time, by that owner.',
+      help: 'The longest time since a range was compared with another owner, by owner.',
       labelNames: ['member'],
       registers,
     });
     this.#purgeDebt = new Gauge({
       name: 'kv_purge_debt_seconds',
-      help: 'How long some range has kept old deletions, by the node that is the cause, and the reason.',
+      help: 'How long the purge of old deletions has been blocked, by blocking node and reason.',
       labelNames: ['member', 'reason'],
       registers,
     });

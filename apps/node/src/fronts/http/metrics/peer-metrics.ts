@@ -33,8 +33,8 @@ export function addClockOffsetMetric(registry: Registry): SetMetrics {
 export function addHintMetrics(registry: Registry): SetMetrics {
   const options = (name: string, help: string) => ({ name, help, labelNames: ['owner'], registers: [registry] });
   const queued = new Gauge(options('kv_hints_queued', 'Hints kept here, by the owner that they are for.'));
-  const bytes = new Gauge(options('kv_hints_bytes', 'Bytes of these hints, uncompressed.'));
-  const oldest = new Gauge(options('kv_hints_oldest_seconds', 'Age of the oldest of these hints.'));
+  const bytes = new Gauge(options('kv_hints_bytes', 'Uncompressed bytes of the hints kept here.'));
+  const oldest = new Gauge(options('kv_hints_oldest_seconds', 'Age of the oldest hint kept here.'));
   const dropped = new Counter(options('kv_hints_dropped_total', countedBy.hintsDropped[1]));
   // A counter must never fall, so dropped hints keep their first label. Only the first owners with dropped hints get their own.
   const drops = new Map<string, { readonly isNamed: boolean; readonly count: number }>();

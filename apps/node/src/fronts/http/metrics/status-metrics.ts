@@ -40,7 +40,7 @@ export function addHandBackMetrics(registry: Registry): (status: NodeStatus) => 
   });
   const unmerged = new Gauge({
     name: 'kv_hand_back_unmerged_keys',
-    help: 'Keys in these directories that the cluster no longer accepts.',
+    help: 'Keys in directories of removed nodes that the cluster no longer accepts.',
     registers,
   });
   return ({ name, handBacks = [] }) => {
@@ -76,7 +76,7 @@ export function addSizeMetrics(registry: Registry): (status: NodeStatus) => void
     keys: gauge('kv_keyspace_estimated_keys', 'Keys of the whole keyspace, estimated from the ranges of this node.'),
     bytes: gauge(
       'kv_keyspace_estimated_bytes',
-      'Stored bytes of one replica of the keyspace, estimated in the same way.',
+      'Stored bytes of one replica of the keyspace, estimated from local ranges.',
     ),
   };
   return ({ estimatedSizes = [] }) => {
