@@ -66,7 +66,7 @@ describe('ReadOperation returns the correct result', () => {
   });
 });
 
-it.each([0, -1])('a tally that needs %d answers is met', (needed) => {
+it.each([0, -1])('a Tally that needs %d answers has the outcome `met` from the start', (needed) => {
   expect(new quorum.Tally(['a'], needed).outcome).toBe('met');
 });
 

@@ -12,7 +12,7 @@ export interface MemberInfo<Metadata = unknown> {
 
 /** Something that an operator should know. The member keeps running, except after `id-conflict`. */
 export interface MemberWarning {
-  /** A {@link RefusalReason}, `unauthenticated` and `replayed` mean that a datagram was refused. */
+  /** The kind of warning. Each {@link RefusalReason}, and also `unauthenticated` and `replayed`, reports a refused datagram. */
   readonly code:
     | RefusalReason
     | 'unauthenticated'

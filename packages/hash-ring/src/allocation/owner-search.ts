@@ -21,10 +21,10 @@ const trials = 60_000;
 const minTrials = 20_000;
 /** The search gives up after this many draws per planned trial, because there is nothing left to change. */
 const drawsPerTrial = 20;
-/** Balanced enough to stop early, in tolerances. */
+/** The search may stop early once every server is within this fraction of its tolerance. */
 const closeEnough = 0.6;
 const firstThreshold = 0.4;
-/** A search that continues from the result of another must not undo it. */
+/** The threshold of later searches is lower, so that they do not undo the result of the first search. */
 const laterThreshold = 0.1;
 /** A change is not tried if the quotas that it misses cost more than this. */
 const quotaBarrier = 1.5;

@@ -107,7 +107,7 @@ export class Placement {
     return before !== undefined && before.gains[server] !== 1 && before.held[partition * this.servers + server] !== 1;
   }
 
-  /** How much farther from its quota the server would be with `more` further partitions. */
+  /** How much the server's distance from its quota would grow if it owned `more` additional partitions. */
   quotaChange(server: number, more: number): number {
     const { quotas } = this.#goals;
     return quotaExcess(quotas, server, this.owned(server) + more) - quotaExcess(quotas, server, this.owned(server));

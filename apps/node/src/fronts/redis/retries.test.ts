@@ -48,7 +48,7 @@ it.each([
   await expect(changed).rejects.toThrow('the disks of 2 replicas are full');
 });
 
-it('retry repeats after BUSY for two seconds, or with many keys until the deadline of the command', async () => {
+it('retry() repeats a command after BUSY for two seconds, and a command with many keys until its deadline', async () => {
   const now = vi.spyOn(performance, 'now');
   onTestFinished(() => now.mockRestore());
   const triesOf = async (keys: number) => {

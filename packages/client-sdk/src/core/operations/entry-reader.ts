@@ -102,7 +102,7 @@ export class EntryReader<Value> {
     return { found: true, ...newest, key, value: this.#oneOf(read), context, receipt };
   }
 
-  /** Decodes the states of a watched key. A state that cannot be decoded does not end the watch: a later one may mend it. */
+  /** Decodes the states of a watched key. A state that cannot be decoded does not end the watch, because a later state may be valid. */
   async *watchedEntries(
     key: Key,
     states: AsyncIterable<WatchedState>,

@@ -69,7 +69,7 @@ async function addAtOwners(call: KeyspaceCall, key: Uint8Array, addition: Additi
   throw new KvError('SUM_UNKNOWN', message, { outcome: 'applied', receipt, version: formatVersion(version) });
 }
 
-/** A conflict lacks the value if its request had several changes. A read then shows the cause, unless the key has changed. */
+/** Explains why an increment got a conflict. The reply to a request with several changes lacks the value, so the key is then read. */
 async function causeOf(
   call: KeyspaceCall,
   key: Uint8Array,

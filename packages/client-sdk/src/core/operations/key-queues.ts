@@ -25,7 +25,7 @@ import { supersededBy, versionBelow } from './write-order.ts';
 const minSkipped = 8;
 /** Bounds the search for the write to send, and the number of writes that depend on its outcome. */
 const maxSkipped = 1024;
-/** Higher: large values need fewer round trips. Lower: on a slow link, a write waits less for the values behind it. */
+/** The size limit of a shared request. A higher limit saves round trips for large values, but delays writes more on a slow link. */
 const maxSharedBytes = 64 * 1024;
 
 export interface OrderTerms {
@@ -33,7 +33,7 @@ export interface OrderTerms {
   readonly groups?: readonly (string | undefined)[] | undefined;
   /** The size of its request. Undefined for a call that makes several requests. */
   readonly bytes?: number | undefined;
-  /** Set for a blind write. It is skipped only after one of its kind has succeeded, because nodes may refuse that kind. */
+  /** Set for a blind write. Nodes may refuse a kind of write, so a write is skipped only after another of its kind has succeeded. */
   readonly blindKind?: string | undefined;
   /**
    * In last-write-wins keyspaces: equal for writes that need the same replicas. A write can supersede only writes with the same value here.
@@ -335,7 +335,7 @@ export class Ticket {
     return backlog.length > minSkipped ? backlog : [first];
   }
 
-  /** The conflict says nothing about a call that was made after the request was sent: the key may have changed since. */
+  /** Passes the conflict on to waiting calls, except those made after the request was sent: the key may have changed since. */
   #shareConflict(conflict: KvError): void {
     for (let place = this.#places[0]?.next; place; place = place.next) {
       const { ticket } = place;

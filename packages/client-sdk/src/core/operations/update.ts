@@ -74,7 +74,7 @@ export async function update(
     }
     const condition = current === undefined ? absent : ({ type: 'version', version: current.version } as const);
     const expiring = value && { ...value, ...(wanted ?? keptExpiry(current)) };
-    // A turn delays the other writers, so it is claimed only after a conflict. The try after a claim uses the turn.
+    // A turn gives this writer priority and delays the others, so it is claimed only after a conflict. The next try uses the turn.
     const wantsTurn = conflicts % 2 === 1;
     const answer = await call.change(key, expiring, { condition, wantCurrent: true, wantsTurn }, options);
     if (answer.outcome === 'applied') return applied(writtenBy(answer, value === undefined));

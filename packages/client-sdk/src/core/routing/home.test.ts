@@ -164,7 +164,7 @@ describe('a client whose data centre fails', () => {
   });
 });
 
-it('a watch at a local level leaves a data centre with one live node, and returns when the other nodes are back', async () => {
+it('a watch at a local level moves away from a data centre that has only one live node, and moves back when the other nodes restart', async () => {
   cluster.keyspace = { readLevel: 'local-quorum' };
   await connect(`kv://${paris}`);
   const usual = cluster.node(0).behaviour;

@@ -114,7 +114,8 @@ export class Home {
     for (const [rank, member] of seeds.entries()) if (member !== undefined) note(target.nodes[rank] ?? '', member);
     for (const member of members) note(member.address, member);
     if (site !== undefined && before !== undefined && ![...site.members].some((id) => before.members.has(id))) {
-      // A home that appears late may have just started, and must catch up. A home that replaces a removed home already gets the requests.
+      // The home data centre has changed. A preferred one that appears late may have just started, so the client waits until it has
+      // caught up. A replacement for a removed one is already getting the requests.
       this.#answers = site.rank < before.rank ? new WeakMap() : undefined;
     }
     if (target.dataCentre !== undefined && target.dataCentre !== site?.name) {

@@ -159,7 +159,7 @@ it.each<[string[], NextStep, string]>([
   expect([world.step, world.outcome.report(timeout).outcome]).toEqual([step, outcome]);
 });
 
-it('a strong write whose timestamp was forgotten gets a later timestamp, or fails if it is in doubt', () => {
+it('a strong write answered with `forgotten` is retried with a later timestamp, but fails if an earlier reply was lost', () => {
   expect(after(strong, 'forgotten')).toMatchObject({ step: 'retry', outcome: { needsLaterStamp: true } });
   expect(after(strong, 'lost', 'forgotten').step).toBe('fail');
 });

@@ -33,7 +33,7 @@ export class OtherCluster extends Error {}
 
 /** A node's clock, as an answer reports it. */
 export interface NodeClock {
-  /** Milliseconds since 1970. Nodes count times to live by it. */
+  /** The node's clock, in milliseconds since 1970. Nodes compute expiry times from this clock. */
   readonly ms: number;
   /** The round trip in milliseconds, which bounds the age of the reading. */
   readonly ageMs: number;

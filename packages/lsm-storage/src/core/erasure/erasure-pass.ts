@@ -32,7 +32,10 @@ export interface ErasureDependencies extends Pick<StoragePorts, 'fileSystem' | '
 const MIN_BYTES_PER_SECOND = 4 * 1024 * 1024;
 /** The time in which a background pass may read and write as many bytes as the store has. */
 const SECONDS_PER_STORE = 12 * 60 * 60;
-/** No garbage is collected during a plan of the pass, so the plan must not fall behind the writes. */
+/**
+ * The pass may process this many bytes for each byte written to the store. No garbage is collected while a plan of the pass
+ * runs, so the plan must keep up with the writes.
+ */
 const BYTES_PER_WRITTEN_BYTE = 2;
 /** The interval at which a waiting pass checks the abort signal. */
 export const POLL_MS = 250;

@@ -105,7 +105,7 @@ describe('lossOf a run', () => {
     await expectCut(rotten, layers, loss);
   });
 
-  it('reports a range that can be cut out of the oldest run too', async () => {
+  it('reports one lost range that cutOut removes, also if the damaged run is the oldest', async () => {
     const layers = await layeredStore(true);
     for (const blocks of [[0], [3], [-2], [0, 1, 2, 3, 4, 5]]) {
       const rotten = await openRotten(layers, layers.run, blocks, LAST_BYTE);

@@ -59,7 +59,7 @@ export async function cutOut(store: Store, compactor: Compactor, loss: Loss): Pr
   try {
     await compactor.exclusively([...cuts.values()].map((cut) => () => planFor(cut)));
   } finally {
-    // Other compactions have made way, and those that failed on the damage may succeed now.
+    // Restart compactions: some were stopped for this rewrite, and those that failed on the damage may succeed now.
     compactor.keepUp();
   }
   await store.removals();

@@ -153,7 +153,7 @@ class Repair {
     for (const number of runNumbers(this.#names)) {
       if (obsolete.has(number)) continue;
       const described = await this.#ifSound(runFile(number), () => this.#describe(number));
-      // An application's file is not a lost run.
+      // The run counts as lost only if its file is damaged, not if an application's file merely has the name of a run.
       this.#runLost ||= this.#damaged.has(runFileName(number));
       if (described === undefined) continue;
       await this.#commit({ addedRuns: [described.added] });

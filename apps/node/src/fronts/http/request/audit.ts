@@ -54,8 +54,8 @@ export function auditChanges(log: Pick<Log, 'info'>): MiddlewareHandler<{ Bindin
 }
 
 /**
- * Names a token that is not valid, such as a revoked one. Anybody can claim its id. Strangers cannot fill the log in this way: an address
- * with many failures gets 429.
+ * Returns the id of an invalid token, such as a revoked one, for the audit log. Anybody can send any id, so it is only a claim.
+ * Strangers cannot fill the log in this way: an address with many failures gets 429.
  */
 function claimOf({ headers }: IncomingMessage): { readonly claimedToken: string } | undefined {
   const claimedToken = idOfToken(headers.authorization?.replace(/^Bearer +/i, '') ?? '');
