@@ -88,7 +88,7 @@ describe('one KeyvKv store shared by several namespaces', () => {
     expect(Object.getOwnPropertyDescriptor(Map.prototype, 'get')).toEqual(before);
   });
 
-  it('emits no error, also if a listener of the application or an older Keyv looks like a Keyv 5', () => {
+  it("emits no error, even if an application's listener or a Keyv 4 can be mistaken for a Keyv 5", () => {
     const [shared, errors] = [store(), [] as unknown[]];
     const first = new Keyv({ store: shared, namespace: 'former' });
     shared.on('error', (error) => errors.push(error));
@@ -262,7 +262,7 @@ describe('unstorage', () => {
     await storage.clear();
   });
 
-  it('keeps values of every kind', async () => {
+  it('stores and returns values of every type', async () => {
     const values = { text: 'a', number: 1, object: { a: [null] }, flag: false, digits: '123' };
     for (const [key, value] of Object.entries(values)) await storage.setItem(key, value);
     for (const [key, value] of Object.entries(values)) {

@@ -42,21 +42,21 @@ import { readRelease } from './system/release.ts';
 import { openTracer } from './system/tracer.ts';
 
 const mebibyte = 1024 * 1024;
-/** The end of a fault is logged at most this late. */
+/** The interval for checking recurring faults. The end of a fault is logged at most this late. */
 const faultTickMs = 5000;
 
 export interface NodeEvents {
-  /** The log is open. This comes first: a start may wait long for other founders, or for its storage. */
+  /** Called when the log is open. This is the first event, because a start may wait long for other founders or for its storage. */
   logging?(log: ProcessLog): void;
-  /** The start has not failed, but other nodes have not answered in time. The node may wait for them indefinitely. */
+  /** Called if the start has not failed, but other nodes have not answered in time. The node may wait for them indefinitely. */
   waitsForOthers?(): void;
-  /** The port is bound and the member has its identity on disk. */
+  /** Called when the port is bound and the member has its identity on disk. */
   listening(): void;
-  /** The node serves, and has heard from the members that it can reach. */
+  /** Called when the node serves requests, and has heard from the members that it can reach. */
   ready(): void;
   /** Called with a reason when a disk call has waited for two seconds, and without one when the disk answers again. */
   diskStalled?(reason: string | undefined): void;
-  /** The node must stop. Called at most once. */
+  /** Called at most once, after an error that forces the node to stop. */
   fatal(error: Error): void;
 }
 
@@ -69,20 +69,23 @@ export interface RunningNode {
   close(): Promise<void>;
 }
 
-/** How long requests under way may take once the node stops. */
+/** How long requests in progress may take to finish when the node stops. */
 const finishWithinMs = 2000;
 /** How long the last answers may take to be sent. */
 const flushWithinMs = 250;
 /** Running nodes answer within this time. `waitsForOthers` fires only afterwards, so a refusal still counts as a failed start. */
 const othersAnswerWithinMs = 2000;
 
-/** @throws ConfigError, StartError, FolderError, ClusterNodeError, StorageError: nothing is left running */
+/**
+ * Starts a node. After a failure, nothing is left running.
+ * @throws ConfigError, StartError, FolderError, ClusterNodeError, StorageError
+ */
 export async function startNode(config: Config, events: NodeEvents): Promise<RunningNode> {
   await checkStorage(config.data);
   const origin = await askingOthers(originOf(config), events);
   const { self, clusterId } = origin;
   const { address, redisAddress, credentials } = await checkSafety(config, { ...self, clusterId });
-  // First, because createLog makes missing folders readable for other users, and the log can be in the data folder.
+  // Create the data folder first: the log may be inside it, and createLog would make a missing folder readable by other users.
   makeFolder(config.data);
   const log = createLog({ level: config.logLevel, file: config.logFile, fields: { node: self.name } });
   events.logging?.(log);
@@ -370,7 +373,7 @@ class Node implements RunningNode {
     this.log.info('stopped');
   }
 
-  /** If the disk is full, deletes what this node keeps for backups, so that it can accept writes again. */
+  /** If the disk is full, deletes the files that this node keeps for backups, so that the node can accept writes again. */
   async #makeRoom(): Promise<void> {
     if (this.#closing !== undefined || this.#member?.isDiskFull !== true) return;
     await this.#copy.remove();

@@ -34,7 +34,7 @@ const connectTo = (port: number): Promise<unknown> => connect({ nodes: [`${dns.h
 const request = (port: number, options: object = {}): Promise<{ status: number }> =>
   requestText(`${dns.host}:${port}`, { method: 'GET', path: '/', tls: { ca }, ...options });
 
-/** Caches the address, and returns when a new lookup hangs. */
+/** Caches the address, makes DNS hang, and resolves once a new lookup is waiting. */
 async function cacheAndHang(address: string): Promise<void> {
   dns.answer(address);
   await dnsCache.resolve(dns.host);

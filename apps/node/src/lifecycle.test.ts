@@ -348,7 +348,7 @@ describe('a node that cannot start', () => {
     expect(await failureOf(start({ listen: `127.0.0.1:${port}` }))).toMatch(/lock|in use/i);
   });
 
-  it('says which port is taken', async () => {
+  it('names the port that is already in use', async () => {
     const taken = await listening();
     try {
       const failure = await failureOf(start({ listen: `127.0.0.1:${taken.port}` }));
@@ -379,7 +379,7 @@ describe('a node that cannot start', () => {
     expect(await failureOf(start({ topology: file }))).toMatch(/power of two.*two nodes with the id/);
   });
 
-  it('says which folder it cannot write', async () => {
+  it('names the folder that it cannot write to', async () => {
     const parent = freshFolder();
     writeFileSync(parent, 'a file');
     expect(await failureOf(start({ data: join(parent, 'data'), create: true }))).toContain(
@@ -467,7 +467,7 @@ it('a node that has left drains, also if it gets SIGTERM meanwhile', { tags: 'th
 });
 
 describe('a node that healing has removed', () => {
-  it('sets its files aside, joins as a new member with its old certificate, and starts again by the same command', {
+  it('moves its files aside, joins as a new member with its old certificate, and restarts with the same command', {
     tags: 'thorough',
   }, async () => {
     const healing = await TestCluster.start({ nodes: 4, healAfter: 1, certificates: await TestCertificates.create() });

@@ -22,7 +22,7 @@ export type ProcessMessage =
   | { readonly type: 'left' }
   | { readonly type: 'failed'; readonly message: string };
 
-/** A clean stop that takes longer is cut short. */
+/** The time limit for a clean stop. After it, the process exits anyway. */
 const stopWithinMs = 4500;
 /** How long a failing process may take to send the reason to its parent. */
 const reportWithinMs = 500;
@@ -137,7 +137,7 @@ class Lifecycle {
     });
   }
 
-  /** Healing has removed this node's member. The node starts again, as a new member at the same address. */
+  /** Restarts the node as a new member at the same address, after healing has removed its member. */
   async #rejoin(config: Config, members: readonly string[], removed?: RunningNode): Promise<void> {
     this.#node = undefined;
     await removed?.close();

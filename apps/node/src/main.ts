@@ -1,5 +1,5 @@
 #!/usr/bin/env node
-/** The process: one member of a cluster. `--help` names its options. */
+/** The entry point of a node's process, which runs one member of a cluster. `--help` lists its options. */
 import { existsSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { fileURLToPath } from 'node:url';

@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { problemTypes } from './base/problem-details.ts';
 import { optionRows } from './config/config.ts';
 
-/** The cells of the table in this page of docs/reference whose header row has these cells. */
+/** Returns the cells of the table with the given header, from a page of docs/reference. */
 function tableWith(page: string, header: readonly string[]): string[][] {
   const lines = readFileSync(new URL(`../../../docs/reference/${page}`, import.meta.url), 'utf8').split('\n');
   const start = lines.findIndex((line) => JSON.stringify(cellsOf(line)) === JSON.stringify(header));

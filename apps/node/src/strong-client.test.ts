@@ -28,7 +28,7 @@ afterAll(async () => {
 });
 
 describe('clients of a strong keyspace', () => {
-  it('never lose an update of one counter, nor win twice from one version', async () => {
+  it('never lose an update of a shared counter, and never both succeed from the same version', async () => {
     const add = async (client: KvClient): Promise<void> => {
       const counters = client.keyspace<number>('strong');
       for (let count = 0; count < 10; count += 1) await counters.update('counter', (current = 0) => current + 1);
@@ -67,7 +67,7 @@ describe('clients of a strong keyspace', () => {
   });
 });
 
-describe('conditions', () => {
+describe('write conditions', () => {
   type Write = (values: Keyspace, key: string, conditions: Conditions) => Promise<unknown>;
   const unwrapped = (error: KvError): never => {
     throw error.code === 'SOME_FAILED' ? (error.cause as KvError) : error;

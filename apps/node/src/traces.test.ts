@@ -171,7 +171,7 @@ describe('a trace', () => {
     expect(JSON.stringify(spans)).not.toContain('secret');
   });
 
-  it('reaches an SDK that came with an older version of the API', async () => {
+  it('reaches an OpenTelemetry SDK that uses an older version of the API', async () => {
     const registry = Symbol.for('opentelemetry.js.api.1');
     vi.stubGlobal(registry, { ...(Reflect.get(globalThis, registry) as object), version: '1.0.0' });
     onTestFinished(() => void vi.unstubAllGlobals());

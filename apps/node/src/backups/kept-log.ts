@@ -18,7 +18,7 @@ export interface LogSegment {
 export interface KeptSegments {
   /** The cluster's current time, in milliseconds since 1970. The segments hold every write acknowledged before this time. */
   readonly nowMs: number;
-  /** The oldest first. */
+  /** The segments, oldest first. */
   readonly segments: readonly LogSegment[];
   /** Absent unless the caller asked for the keyspace changes, and this node knows all of them. */
   readonly keyspaces?: KeyspaceChanges | undefined;
@@ -54,7 +54,7 @@ export class KeptLog {
    */
   async segments(id: string, keyspacesAfter?: number): Promise<KeptSegments> {
     const { access, copies, keyspaceHistory } = this.#member();
-    // A step of an atomic change that follows a write beyond these segments must not fall within their time.
+    // Advance the clock past `nowMs`, so that an atomic change that follows a write outside these segments gets a later stamp.
     const nowMs = copies.closeAt(Math.max(access.nowMs, copies.stampedMs));
     const keyspaces = keyspacesAfter === undefined ? undefined : keyspaceHistory.after(keyspacesAfter);
     return { nowMs, segments: (await this.#known(id, copies.log.segments(id))).segments, keyspaces };

@@ -14,7 +14,7 @@ export class LastBackup {
     this.#momentMs = readMoment(this.#file);
   }
 
-  /** Undefined until a backup is reported. */
+  /** The age of the last backup. Undefined until a backup is reported. */
   get ageMs(): number | undefined {
     return this.#momentMs === undefined ? undefined : Math.max(0, Date.now() - this.#momentMs);
   }

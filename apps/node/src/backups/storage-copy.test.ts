@@ -73,7 +73,7 @@ it('StorageCopy.remove deletes an unfinished copy once it is complete, and the n
   expect(await copy.list('two')).toMatchObject({ files: [{ name: 'run' }] });
 });
 
-it('StorageCopy.read sends a piece of a file only when the scheduler allows it', async () => {
+it('StorageCopy.read sends each chunk of a file only when the scheduler allows it', async () => {
   await copy.hold('one');
   await copy.make('one');
   await copy.list('one');

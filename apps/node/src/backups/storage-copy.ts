@@ -34,7 +34,7 @@ export interface CopiedStorage {
 interface Copy {
   readonly id: string;
   readonly expiry: NodeJS.Timeout;
-  /** True once writes were held for this copy. A second hold would hide that the first hold had expired. */
+  /** True once writes were paused for this copy. A second pause is refused, because it would hide that the first pause had expired. */
   wasHeld: boolean;
   made: CopyUnderWay | undefined;
   /** The files by name. Undefined until the copy is complete. */
@@ -46,7 +46,7 @@ interface Copy {
 
 /** Writes wait at most this long. If copying all members takes longer, the backup begins again. */
 const heldForMs = 2000;
-/** `kv backup` sends a request every few seconds, except while the copy is made, which may take two minutes. */
+/** A copy expires after this long without a request. `kv backup` sends one every few seconds, but making the copy may take two minutes. */
 const keptForMs = 180_000;
 /** A verification can take hours, so a request waits only this long for it. */
 const answerWithinMs = 5000;
@@ -67,7 +67,7 @@ export class StorageCopy {
   }
 
   /**
-   * Reserves this node for a backup, and waits until `make` will have nothing to wait for.
+   * Reserves this node for a backup, and waits for unfinished checkpoints, so that `make` can start at once.
    * @throws Problem BACKUP_UNDER_WAY
    */
   async prepare(id: string): Promise<void> {
@@ -145,7 +145,10 @@ export class StorageCopy {
     return Promise.race([copy.verified, pause(answerWithinMs, undefined, { ref: false })]);
   }
 
-  /** Lets writes continue. Returns true if they were held until now. @throws Problem UNKNOWN_BACKUP */
+  /**
+   * Resumes writes. Returns true if they were still paused.
+   * @throws Problem UNKNOWN_BACKUP
+   */
   release(id: string): boolean {
     this.#copyOf(id);
     return this.#copies().release();
@@ -219,7 +222,7 @@ export function readWithDigest(path: string, bytes: number, schedule: Schedule =
 
 async function* withDigest(path: string, bytes: number, schedule: Schedule): AsyncGenerator<Uint8Array, undefined> {
   const hash = createHash('sha256');
-  // Each read allocates this many bytes, even the one that finds the end.
+  // Keep the buffer small for a small file: each read allocates this many bytes, even the read that finds the end of the file.
   const highWaterMark = Math.min(256 * 1024, bytes + 1);
   for await (const piece of createReadStream(path, { highWaterMark }) as AsyncIterable<Buffer>) {
     await schedule(() => hash.update(piece));

@@ -88,7 +88,7 @@ export const problemTypes = {
 
 export type ProblemCode = keyof typeof problemTypes;
 
-/** Ends a request. The HTTP application turns it into the answer. */
+/** An error that fails a request. The HTTP application turns it into the response. */
 export class Problem extends Error {
   override readonly name = 'Problem';
   readonly code: ProblemCode;
@@ -116,7 +116,7 @@ export class Problem extends Error {
 
   toAnswer(): Answer {
     const body = Buffer.from(this.toBody());
-    // Without `no-cache` a cache may keep the answer that a key has no value (RFC 9110 §15.1).
+    // Without `no-cache`, a cache may store the 404 for a key that has no value (RFC 9110 §15.1).
     const usual = { 'content-type': problemMediaType, 'cache-control': 'no-cache' };
     const headers = { ...usual, ...hints[this.status], ...this.headers, 'content-length': String(body.length) };
     return { status: this.status, headers, body };
@@ -133,7 +133,7 @@ export interface ProblemOptions {
   readonly cause?: unknown;
 }
 
-/** Adds the outcome to a problem whose status does not imply it. */
+/** Returns the options that add an outcome to a problem, for statuses that do not imply the outcome. */
 export function withOutcome(outcome: 'rejected' | 'unknown'): ProblemOptions {
   return { members: { outcome }, headers: { 'kv-outcome': outcome } };
 }

@@ -1,4 +1,4 @@
-/** Decodes text files that people saved: by their byte order mark, else by a named charset, else as UTF-8. Nothing is guessed. */
+/** Decodes text files that users have saved. The encoding comes from the byte order mark, else from a named charset, else is UTF-8. */
 import { readFileSync } from 'node:fs';
 import { TextDecoder } from 'node:util';
 
@@ -7,7 +7,7 @@ export class TextEncodingError extends Error {
   readonly code = 'UNKNOWN_ENCODING';
 }
 
-/** Text with zero bytes is valid UTF-8, so a decoder does not reject it. */
+/** The message for text with zero bytes. Such text needs its own check, because it is valid UTF-8 and a decoder accepts it. */
 export const zeroBytes = 'has zero bytes, so it may be UTF-32, or UTF-16 without a byte order mark';
 
 const byteOrderMarks = { efbbbf: 'utf-8', fffe: 'utf-16le', feff: 'utf-16be' };

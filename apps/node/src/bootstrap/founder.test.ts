@@ -7,7 +7,7 @@ import fc from 'fast-check';
 import { Founder, type FounderPorts } from './founder.ts';
 import type { FoundingRecord } from './founding-file.ts';
 
-/** Founders whose disks and network are in memory. Each call to a port takes one turn, and never returns to a killed process. */
+/** Simulates founders with in-memory disks and network. Each disk or network call takes one turn, and never returns to a killed process. */
 class Servers {
   readonly members;
   readonly disks: FoundingRecord[];
@@ -96,11 +96,11 @@ describe('founders with empty folders', () => {
     );
   });
 
-  it('found the cluster at once if there is only one founder', async () => {
+  it('create the cluster at once if there is only one founder', async () => {
     expect((await founded(1)).outcomes).toEqual(['id-2']);
   });
 
-  it('draw a new founding id after all folders were emptied', async () => {
+  it('generate a new founding id after all folders were emptied', async () => {
     const servers = await founded(3);
     const [before] = servers.outcomes;
     servers.empty(0, 1, 2);
@@ -134,7 +134,7 @@ describe('Founder.meet, when a restarted founder meets a node with another found
     { stops: false, when: 'its cluster has grown and shrunk', founders: 1, members: ['a'], former: ['b'] },
     { stops: false, when: 'the node is a founder too', founders: 2, members: ['a', 'caller'] },
     { stops: false, when: 'it drew no founding id', founders: 0, members: ['a'] },
-  ])('stops the founder: $stops, if $when', async ({ stops, founders, members, former = [] }) => {
+  ])('decides whether the founder stops ($stops) if $when', async ({ stops, founders, members, former = [] }) => {
     const record = founders === 0 ? {} : { founding: ours, tickets: members.slice(0, founders) };
     const founder = new Founder(record, { store: () => Promise.resolve() } as unknown as FounderPorts);
     const topology = {

@@ -27,7 +27,7 @@ export class Founder {
   #waiting: string | undefined;
   /** True if this process took part in the founding. */
   #hasJustFounded = false;
-  /** False with `--create`, and once this founder has begun to stop. */
+  /** Whether a node with another founding id may stop this founder. False with `--create`, and once this founder has begun to stop. */
   #mayStop = true;
 
   constructor(record: FoundingRecord, ports: FounderPorts) {
@@ -129,7 +129,7 @@ function hasWritten({ counters }: FoundedMember): boolean {
   return writesApplied + changesApplied + replicaWrites + acceptorAccepts + exchangeRepairsFetched > 0;
 }
 
-/** True if this member drew its founding id with the others, and no server has joined or left since. */
+/** True if this member agreed on its founding id with the other founders, and no server has joined or left since. */
 function hasOnlyFounders({ topology }: FoundedMember, { tickets }: FoundingRecord): boolean {
   return topology.state.members.length === tickets?.length && !hasFormerMembers(topology.state);
 }

@@ -39,7 +39,7 @@ export function readFounding(data: string): FoundingRecord {
   }
 }
 
-/** Atomic and durable. */
+/** Writes `founding.json` atomically and durably. */
 export function writeFounding(data: string, record: FoundingRecord): Promise<void> {
   return replaceFile(new NodeFileSystem(data), foundingFile, new TextEncoder().encode(encodeFounding(record)));
 }

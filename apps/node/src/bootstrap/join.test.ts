@@ -182,7 +182,7 @@ describe('a node that joins', () => {
     await eventually(() => cluster.node(0).member.status().members[1]?.state === 'alive');
   });
 
-  it('chooses another port if another node has taken the port in its join.json', async () => {
+  it('chooses another port if another node has taken the port that join.json records', async () => {
     cluster = await TestCluster.start({ nodes: 1 });
     const config = configOf('late');
     const id = '99999999-9999-4999-8999-999999999999';

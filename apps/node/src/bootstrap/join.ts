@@ -57,7 +57,7 @@ const answerSchema = z.object({
 });
 type Answer = z.output<typeof answerSchema>;
 const problemSchema = z.object({ detail: z.string(), code: z.string().optional() });
-/** How long a cluster may take to agree, to have a majority again, or to declare a stopped member down. */
+/** The join timeout. It gives a cluster time to agree, to regain a majority, or to declare a stopped member down. */
 const timeoutMs = 30_000;
 const pauseMs = 500;
 /** How many ports after the member's port are tried. */
@@ -115,7 +115,7 @@ export async function joinCluster(
   const topology = decodeTopologyRecord(Buffer.from(kept.topology ?? '', 'base64'));
   const self = topology.members.find((member) => member.id === id);
   if (self === undefined) throw new StartError('CANNOT_JOIN', `${joinPath(data, joinFile)} belongs to another node`);
-  // A new address is kept only when the node has started at it, so that later starts do not repeat a typing error.
+  // A new address is saved only after the node has started on it, so that later starts do not reuse a mistyped address.
   const isKept = hasStarted && address === found?.address;
   const started = async (): Promise<void> => (isKept ? undefined : keep({ ...kept, hasStarted: true }));
   return { topology, self: { ...self, address }, create: !hasStarted, advice, started };
@@ -151,13 +151,13 @@ function idOf(files: CredentialFiles | undefined): string {
 
 interface JoinRequest {
   readonly id: string;
-  /** Undefined if the cluster does not speak TLS. */
+  /** The TLS files. Undefined if the cluster does not use TLS. */
   readonly files: CredentialFiles | undefined;
-  /** See `joinCluster` of the HTTP API. */
+  /** The body of the join request. See the operation `joinCluster` of the HTTP API. */
   readonly asked: { readonly address: string; readonly instead?: string; readonly formerly: string | undefined };
 }
 
-/** Sends the same request to each member in turn until one accepts it. Under one id the node joins only once. */
+/** Sends the same request to each member in turn until one accepts it. Repeating is safe, because the same id can join only once. */
 async function askToJoin(members: readonly string[], { id, files, asked }: JoinRequest, clock: Clock): Promise<Answer> {
   const deadline = clock.now() + timeoutMs;
   const silence = `${members.join(', ')} do not answer: is a node of the cluster running there?`;
@@ -195,7 +195,10 @@ async function askToJoin(members: readonly string[], { id, files, asked }: JoinR
   }
 }
 
-/** @throws StartError CANNOT_JOIN if the node is too old to let this server join beside another node */
+/**
+ * Sends the join request to the node `at`.
+ * @throws StartError CANNOT_JOIN if this server shares a machine with a member, and that node is too old to allow it
+ */
 async function sendJoin(
   at: string,
   id: string,

@@ -6,8 +6,8 @@ import { z } from 'zod';
 import { readRelease } from '../system/release.ts';
 
 /**
- * A server names its release in these headers when it asks to join or to bootstrap. They are no constant, because the embedded store
- * loads this module too, and cannot read the node's package.json.
+ * Returns the headers in which a server names its release when it asks to join or to bootstrap.
+ * This is a function, because the embedded store loads this module too, and cannot read the node's package.json.
  */
 export function releaseHeaders(): Record<string, string> {
   return { 'user-agent': `kv-node/${readRelease()}` };
@@ -27,7 +27,7 @@ function isOlder(version: string): boolean {
 }
 
 /**
- * @param userAgent of a request to join or to bootstrap. The oldest releases send none
+ * @param userAgent the `User-Agent` of a request to join or to bootstrap. The oldest releases omit the header
  * @throws RequestError MEMBERS_TOO_OLD
  */
 export function checkCallerRelease(userAgent: string | undefined): void {

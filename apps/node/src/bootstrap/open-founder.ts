@@ -18,7 +18,7 @@ const problemSchema = z.object({ code: z.string(), detail: z.string() });
 interface FounderOptions {
   readonly data: string;
   readonly clusterId: string;
-  /** True if the member may start on an empty folder without asking anybody. */
+  /** True if the member may start on an empty folder without asking the other founders. */
   readonly create: boolean;
   readonly tls: () => SecureContextOptions | undefined;
   readonly log: Log;

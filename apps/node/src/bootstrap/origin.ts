@@ -1,4 +1,4 @@
-/** Finds out which member of which cluster a node is: from the topology file, by joining, or by joining again. */
+/** Determines the node's cluster and member identity: from the topology file, by joining, or by rejoining after a removal. */
 import type { MemberConfig, TopologyConfig } from '@kv/cluster-node';
 import type { TopologyState } from '@kv/wire';
 import { defaultFounding } from '@kv/wire/internal';

@@ -19,15 +19,15 @@ const rejoinFile = 'rejoin.json';
 const rejoinSchema = z.object({
   /** The id of the removed member. */
   formerly: z.guid(),
-  /** Where the node listened. */
+  /** The address on which the node listened before its removal. */
   address: z.string(),
-  /** The addresses of the other members at that time. */
+  /** The addresses of the other members at the time of the removal. */
   members: z.array(z.string()),
   isSetAside: z.boolean(),
 });
 export type Rejoin = z.output<typeof rejoinSchema>;
 
-/** The files of a member. The data folder may be a mount point, and may also hold the log, certificates or the configuration. */
+/** Matches a member's files. The data folder may be a mount point, and may also hold the log, certificates or the configuration. */
 const memberFiles =
   /^(\d{10,}\..+|manifest\.db.*|identity\.json|hash-trees|disk-probe|join\.json|checkpoints|kept|last-backup)$/;
 
@@ -71,7 +71,7 @@ async function finishDeletions(data: string, log: Pick<Log, 'warn'>): Promise<vo
   }
 }
 
-/** Durably notes that the member of this folder was removed. The next start joins as a new one. */
+/** Durably records that the member of this folder was removed. At its next start, the node joins as a new member. */
 export function noteRemoval(data: string, removal: Omit<Rejoin, 'isSetAside'>): Promise<void> {
   return write(data, { ...removal, isSetAside: false });
 }
@@ -103,7 +103,7 @@ function read(data: string): Rejoin | undefined {
   try {
     return rejoinSchema.parse(JSON.parse(readFileSync(path, 'utf8')));
   } catch (error) {
-    // A data folder that is missing or is no folder gets its own message later.
+    // A data folder that is missing, or is not a directory, is reported later with a more specific message.
     if (['ENOENT', 'ENOTDIR'].includes((error as NodeJS.ErrnoException).code ?? '')) return undefined;
     throw new StartError('FOLDER_UNAVAILABLE', `cannot read ${path}`, { cause: error });
   }

@@ -1,4 +1,4 @@
-/** The options by which a cluster chooses how many members it has. */
+/** The options of the autoscaler, which chooses the number of members. */
 import { z } from 'zod';
 import { parseDuration } from '../base/duration.ts';
 

@@ -3,7 +3,7 @@ import { autoscalingOptions } from './autoscaling-options.ts';
 import { scalingPorts } from './autoscaling.ts';
 import type { Config } from './config.ts';
 
-it('the policy of scalingPorts wants another member if reads take longer than --autoscale-latency', () => {
+it('the policy from scalingPorts() asks for another member if reads take longer than --autoscale-latency', () => {
   const config = { autoscale: { least: 1, most: 3 }, autoscaleLatency: 20, autoscaleOutAfter: 10_000 } as Config;
   const { policy } = scalingPorts(config);
   const loads = [{ operations: 0, loop: 0, disk: 0, latencyMs: 50 }];
@@ -16,7 +16,7 @@ it('the policy of scalingPorts wants another member if reads take longer than --
 it.each([
   ['loop', { autoscaleCpu: 40 }],
   ['disk', { autoscaleDisk: 40 }],
-])('the policy of scalingPorts wants another member if %s is above the target in %o', (rule, target) => {
+])('the policy from scalingPorts() asks for another member if %s is above the target in %o', (rule, target) => {
   const { policy } = scalingPorts({ autoscale: { least: 1, most: 3 }, autoscaleOutAfter: 10_000, ...target } as Config);
   const loads = [{ operations: 0, loop: 0.5, disk: 0.5, latencyMs: 0 }];
   const decisions = Array.from({ length: 15 }, (_, second) =>

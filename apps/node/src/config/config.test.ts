@@ -63,7 +63,7 @@ describe('readConfig', () => {
     ]);
   });
 
-  it('needs topology, node and data, and has a default for the rest', () => {
+  it('requires topology, node and data, and has defaults for the other options', () => {
     expect(readConfig(needed, {})).toEqual({
       topology,
       node: 'node-1',
@@ -262,7 +262,7 @@ describe('readConfig', () => {
     ]);
   });
 
-  it('says which file it could not read', () => {
+  it('names the file that it could not read', () => {
     expect(faultsOf([...needed, '--config', '/no/such/file.yaml'])[0]).toMatch(
       /^cannot read \/no\/such\/file.yaml: ENOENT/,
     );

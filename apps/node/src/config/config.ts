@@ -35,8 +35,8 @@ function isOrigin(text: string): boolean {
 }
 
 /**
- * A bare number counts as milliseconds, but its author may mean seconds. Healing would then remove servers during a reboot, and a
- * refusal would keep the node from starting. So a bare number below 15 minutes keeps healing off.
+ * Parses `--heal-after`. A bare number means milliseconds, but the user may mean seconds, and healing would then remove servers during a
+ * reboot. An error would keep the node from starting, so a bare number below 15 minutes turns healing off instead.
  */
 function readHealAfter(given: string): number | { readonly whyOff: string } {
   const ms = parseDuration(given);
@@ -270,7 +270,7 @@ const commandOptions = {
 export class ConfigError extends Error {
   override readonly name = 'ConfigError';
   readonly code = 'INVALID_CONFIG';
-  /** One sentence for each thing that is wrong. */
+  /** One sentence for each configuration error. */
   readonly faults: readonly string[];
 
   constructor(faults: readonly string[], options?: { cause?: unknown }) {

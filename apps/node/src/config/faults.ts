@@ -1,4 +1,4 @@
-/** Says what is wrong with the value of one option. */
+/** Builds the error messages for invalid option values. */
 import type { z } from 'zod';
 
 const maxShownLength = 100;
@@ -11,8 +11,8 @@ export function withValue(message: string, value: unknown): string {
 }
 
 /**
- * Flags and variables are text, but a file can give any kind of value. A schema would call it missing, or take `true` for the number 1.
- * Returns undefined if the schema can judge the value.
+ * Returns the error message for a value of the wrong type, which only a file can supply. The schema would report such a value as missing,
+ * or read `true` as the number 1. Returns undefined if the schema can validate the value itself.
  */
 export function describeKindFault(schema: z.ZodType, value: unknown): string | undefined {
   if (value === undefined || typeof value === 'string') return undefined;
@@ -24,7 +24,7 @@ export function describeKindFault(schema: z.ZodType, value: unknown): string | u
     return `must be ${isList ? 'a list of' : 'one value of the form'} ${form}, got ${Array.isArray(value) ? 'a list' : 'an object'}`;
   }
   if (typeof value === 'number' && schema.safeParse(value).success) return undefined;
-  // In quotes the number would count as milliseconds, and most people mean seconds.
+  // Ask for a unit, not for quotes: a quoted number would mean milliseconds, and most people mean seconds.
   if (typeof value === 'number' && form === 'TIME') return withValue('must have a unit: ms, s, m, h or d', value);
   const [issue] = schema.safeParse(String(value)).error?.issues ?? [];
   return withValue(issue?.message ?? 'must be text, so put it in quotes', value);

@@ -17,13 +17,13 @@ interface Flags {
   readonly faults: string[];
 }
 
-/** @param known by the name of the flag, without its dashes */
+/** @param known the options, by flag name without the dashes */
 export function readFlags(
   args: readonly string[],
   known: ReadonlyMap<string, FlagOption>,
   warn?: Warn,
 ): Flags | 'help' {
-  // The strict mode would stop at the first fault.
+  // `strict` is off, because strict mode would stop at the first error.
   const { tokens } = parseArgs({ args: [...args], options: Object.fromEntries(known), strict: false, tokens: true });
   const given: Record<string, string | true> = {};
   const faults: string[] = [];

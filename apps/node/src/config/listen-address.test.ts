@@ -30,7 +30,7 @@ describe('checkedListenAddress and splitAddress', () => {
     await expect(checkedListenAddress('10.2.2.3:7400', ['10.1.0.0/16'])).rejects.toThrow(/only loopback/);
   });
 
-  it.each(['10.0.0.0/33', '10.0.0.0/x', 'example', '10.0.0.0/8/8x'])('reject %s as a range', async (range) => {
+  it.each(['10.0.0.0/33', '10.0.0.0/x', 'example', '10.0.0.0/8/8x'])('reject %s as an address range', async (range) => {
     await expect(checkedListenAddress('10.0.0.1:80', [range])).rejects.toThrow(/must be an IP address or a CIDR range/);
   });
 
@@ -38,7 +38,7 @@ describe('checkedListenAddress and splitAddress', () => {
     expect(() => splitAddress(address)).toThrow(/host:port/);
   });
 
-  it('name the host that cannot be resolved', async () => {
+  it('name the host in the error if it cannot be resolved', async () => {
     await expect(checkedListenAddress('no-such-host.invalid:1', [])).rejects.toThrow(/no-such-host.invalid/);
   });
 });

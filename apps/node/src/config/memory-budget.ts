@@ -6,7 +6,7 @@ import { memoryLimitBytes } from '../base/measure-process.ts';
 
 const mebibyte = 1024 * 1024;
 const leastMib = 16;
-/** The rest is for the page cache of the operating system, which holds data too, and for other programs. */
+/** The default budget's share of the memory. The rest is for the OS page cache, which holds data too, and for other programs. */
 const defaultShare = 1 / 4;
 /** Caps the default, because the cache's bookkeeping is on V8's heap, which does not grow with the machine. */
 const mostDefaultMib = 16 * 1024;
@@ -16,7 +16,10 @@ const mostDefaultWatchMib = 1024;
 const runtimeMib = 192;
 /** The part of `runtimeMib` that is on the heap. */
 const runtimeHeapMib = 64;
-/** An estimate: a cached block of some kilobytes lies outside the heap, and its bookkeeping of some hundred bytes on it. */
+/**
+ * The estimated share of the storage budget that is on the heap. A cached block of a few kilobytes lies outside the heap, and its few
+ * hundred bytes of bookkeeping lie inside.
+ */
 const heapShareOfStorage = 1 / 16;
 
 interface MemoryOptions {
@@ -65,19 +68,19 @@ export interface MemoryConfig {
   readonly nodesOnMachine?: number | undefined;
 }
 
-/** In MiB. */
+/** Returns the default memory budget of the storage, in MiB. */
 export function defaultMemoryBudget(nodesOnMachine = 1): number {
   return Math.min(mostDefaultMib, Math.max(leastMib, Math.floor(availableMemory(nodesOnMachine) * defaultShare)));
 }
 
-/** In MiB. */
+/** Returns the memory budget of watches, in MiB. */
 export function watchBudgetOf({ watchBudget, nodesOnMachine }: MemoryConfig): number {
   return watchBudget ?? Math.min(mostDefaultWatchMib, defaultMemoryBudget(nodesOnMachine));
 }
 
 /**
- * The size of the largest Redis reply. It is stored outside the heap, but the heap's limit counts too, because
- * operators use it to size a process.
+ * Returns the size limit of a Redis reply. Replies are stored outside the heap, but the heap limit counts too, because operators use it to
+ * size a process.
  */
 export function maxReplyBytesOf(nodesOnMachine = 1): number {
   const shareOfMemory = availableMemory(nodesOnMachine) * mebibyte * defaultShare;
@@ -107,7 +110,7 @@ export function checkMemoryBudget(config: MemoryConfig, log: Pick<Log, 'warn'>):
   }
 }
 
-/** One node's share, in MiB. */
+/** Returns one node's share of the memory, in MiB. */
 function availableMemory(nodesOnMachine: number): number {
   return Math.floor(memoryLimitBytes() / mebibyte / nodesOnMachine);
 }

@@ -57,7 +57,7 @@ const topologySchema = z.strictObject({
 
 export type TopologyFile =
   | { readonly type: 'topology'; readonly topology: TopologyConfig }
-  /** One sentence for each thing that is wrong. */
+  /** One sentence for each error in the file. */
   | { readonly type: 'faulty'; readonly faults: readonly string[] };
 
 export function readTopologyFile(path: string): TopologyFile {

@@ -13,7 +13,7 @@ interface WeightOptions {
 }
 
 const bounds = { min: 0.01, max: 1000 };
-/** A weight in an option or a request. */
+/** The schema of a weight in an option or a request. */
 export const weightSchema: z.ZodNumber = z.number().min(bounds.min).max(bounds.max);
 /** With `--weight disk`, a disk of this size gives a node the weight 1. */
 const usualBytes = 100_000_000_000;
@@ -32,8 +32,8 @@ export function weightIn({ weight, data }: WeightOptions, present = 0): number |
 }
 
 /**
- * Asks the members for another weight if the option or the disk has changed since the last start. If they do not agree in time, the next
- * start asks them again. A node that divides the weight of its server keeps its part: the option would undo the division.
+ * Requests a new weight if the option or the disk has changed since the last start. If the members do not agree in time, the next start
+ * tries again. A node that shares its server's weight with other nodes keeps its weight, because the option would undo that split.
  */
 export function updateWeight(
   member: Pick<ClusterNode, 'id' | 'topology' | 'changeMembers'>,

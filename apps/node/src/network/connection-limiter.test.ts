@@ -52,7 +52,7 @@ async function dial(path?: string): Promise<RawConnection> {
 }
 
 describe('ConnectionLimiter at its limit', () => {
-  it('spares an idle connection that got a new request, and counts it as idle from its last answer', () => {
+  it('keeps an idle connection that got a new request, and counts its idle time from its last answer', () => {
     const sockets = Array.from({ length: 6 }, () => new PassThrough());
     const serve = (index: number) => {
       limiter.begin(sockets[index]!);

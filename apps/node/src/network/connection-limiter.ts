@@ -26,9 +26,9 @@ export type ClosingReason = 'total' | 'address' | 'hello' | 'slow-request' | 'un
 
 interface Admitted {
   readonly address: string;
-  /** Requests in progress. */
+  /** The number of requests in progress. */
   underWay: number;
-  /** True once it has sent a request. */
+  /** True once the connection has sent a request. */
   isUsed: boolean;
   isStream: boolean;
 }
@@ -53,8 +53,8 @@ export class ConnectionLimiter {
   /** Older connections without a request, the oldest first. */
   readonly #silent = new Set<Duplex>();
   /**
-   * Connections whose requests are all answered, the longest idle first. One that gets a new request is removed only by
-   * the next search, so that a series of requests on one connection does not change the set.
+   * The connections whose requests are all answered, the longest idle first. A connection that gets a new request stays here until the next
+   * search for a connection to close, so that a series of requests does not change the set.
    */
   readonly #idle = new Set<Duplex>();
   /** The last connection in `#idle`, if it is known. */
@@ -80,7 +80,7 @@ export class ConnectionLimiter {
     this.#open.set(socket, { address, underWay: 0, isUsed: false, isStream: false });
     count(this.#ofAddress, address, 1);
     this.#new.add(socket);
-    // If the event loop was busy, the timer fires before Node reads what has arrived: wait until it has.
+    // If the event loop was busy, the timer fires before Node reads the pending input. `setImmediate` waits until the input is read.
     setTimeout(() => setImmediate(() => this.#new.delete(socket) && this.#silent.add(socket)), graceMs);
     socket.once('close', () => this.#forget(socket));
   }
@@ -190,7 +190,7 @@ function count(counts: Map<string, number>, address: string, change: number): vo
   else counts.delete(address);
 }
 
-/** Limits nothing. */
+/** A limiter that allows any number of connections. */
 export const noConnectionLimit: Pick<ConnectionLimiter, 'admit' | 'replace' | 'begin' | 'end' | 'countClosing'> = {
   countClosing: () => undefined,
   admit: () => undefined,

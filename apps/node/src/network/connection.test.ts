@@ -49,7 +49,7 @@ it.each<[Hello['role'], number]>([
   ['node', 1],
   ['client', 0],
 ])(
-  'Connection reads a copied-range page from a %s into pooled memory %i times, and never another frame',
+  'Connection reads a copied-range frame from a %s into pooled memory %i times, and never pools other frames',
   async (role, times) => {
     const [key, value] = [Uint8Array.of(1), new Uint8Array(10_000).fill(7)];
     const page = encodeFrame(header, {

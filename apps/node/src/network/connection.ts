@@ -21,13 +21,13 @@ import { encodeLinkAck, LinkAckReader, pageMemoryFrom } from '@kv/wire/internal'
 export interface ConnectionHandlers {
   /** Throws to refuse the other end, which then receives the error's code and message. */
   check(hello: Hello): void;
-  /** The hello was accepted, and frames may be sent. */
+  /** Called when the hello was accepted, and frames may be sent. */
   opened(hello: Hello): void;
-  /** A complete frame after the hello. */
+  /** Called with each complete frame after the hello. */
   frame(bytes: Uint8Array): void;
-  /** Bytes have arrived after the hello, before their frames are handled. */
+  /** Called when bytes arrive after the hello, before their frames are handled. */
   readonly read?: (bytes: number) => void;
-  /** The other end has called {@link Connection.acknowledge}. Without this handler, an acknowledgement is a malformed frame. */
+  /** Called when the other end has called {@link Connection.acknowledge}. Without this handler, an acknowledgement is a malformed frame. */
   readonly acknowledged?: (count: number) => void;
   /** Called once, whichever end closed the connection. */
   closed(error: Error | undefined): void;
@@ -39,7 +39,7 @@ const defaultHelloTimeoutMs = 5000;
 export const keepAliveMs = 15_000;
 /** The size limit for a hello. An unauthenticated caller must not make this node buffer megabytes. */
 const maxHelloBytes = 8192;
-/** How long a refused end may take to read the reason. */
+/** How long a refused caller may take to read the reason before its connection is closed. */
 const lingerMs = 1000;
 
 /**
@@ -61,7 +61,7 @@ export class Connection {
   /** The bytes that have arrived while this end waits for the hello. */
   #greetingBytes = 0;
   #sentBytes = 0;
-  /** The part of `#sentBytes` that had left at the last check. */
+  /** The part of `#sentBytes` that the operating system had accepted at the last check. */
   #leftBytes = 0;
   #stalledChecks = 0;
 
@@ -112,7 +112,7 @@ export class Connection {
     if (this.#socket.writable) this.send(encodeLinkAck(count));
   }
 
-  /** Returns the number of consecutive calls in which bytes were queued and none had left since the call before. */
+  /** Returns the number of consecutive checks at which bytes were queued, but no byte had been sent since the previous check. */
   checkProgress(): number {
     const { queuedBytes } = this;
     const leftBytes = this.#sentBytes - queuedBytes;

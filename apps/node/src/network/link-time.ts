@@ -1,4 +1,4 @@
-/** The clock and the timers of the rules for connections between nodes. The timers keep no process alive. */
+/** The clock and the timers that the links between nodes use. The timers do not keep the process alive. */
 import type { LinkTime } from '@kv/cluster-node/internal';
 import { systemClock } from '@kv/member-host';
 

@@ -10,7 +10,9 @@ export interface ServerTls {
   handshakeFailed(error: NodeJS.ErrnoException, address: string | undefined): void;
 }
 
-/** A client without an accepted certificate gets an answer that says so, not a failed handshake. */
+/**
+ * Returns the server's TLS options. The handshake accepts any client, so that one without a valid certificate gets an explanatory error.
+ */
 export function tlsOptionsOf({ context }: ServerTls): TlsOptions {
   return { ...context, requestCert: true, rejectUnauthorized: false };
 }

@@ -100,7 +100,7 @@ export function dialUpgrade(
   const timer = setTimeout(() => {
     outgoing.destroy(new Error(`no answer ${isResolving ? 'from DNS ' : ''}in ${timeoutMs} ms`));
   }, timeoutMs);
-  // Each step takes a round trip, and the distance is not known before the first connection.
+  // Restart the timeout after each step, because each step takes a round trip, and the latency is unknown before the first connection.
   outgoing.on('socket', (socket) => {
     if (!socket.connecting) timer.refresh();
     socket.on('connect', () => timer.refresh()).on('secureConnect', () => timer.refresh());
@@ -116,7 +116,7 @@ export function dialUpgrade(
     outgoing.destroy();
     settle(() => done.failed(new Error(`the other end answered ${response.statusCode}, not a connection of frames`)));
   });
-  // If a name has several addresses, one error stands for all of them.
+  // If a host name has several addresses, the error for the first address is reported.
   outgoing.on('error', (error) =>
     settle(() => done.failed(error instanceof AggregateError ? (error.errors[0] as Error) : error)),
   );

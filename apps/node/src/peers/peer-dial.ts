@@ -8,15 +8,15 @@ import { type DialedTls, dialUpgrade } from '../network/upgrade.ts';
 
 export interface PeerDial {
   readonly target: { readonly host: string; readonly port: number; readonly lookup: LookupFunction };
-  /** Undefined: the peer speaks plain HTTP. */
+  /** The TLS options. Undefined if the peer uses plain HTTP. */
   readonly tls: DialedTls | undefined;
   /** This end's hello, as a frame. */
   hello(): Uint8Array;
   /** Throws if the node that answers is not the peer. */
   checkHello(theirs: Hello): void;
-  /** The peer has said hello at this IP address. */
+  /** Called when the peer has sent its hello from this IP address. */
   reached(remoteAddress: string | undefined): void;
-  /** The peer refused this node. @param epoch the peer's epoch, or 0 */
+  /** Called when the peer has refused this node. @param epoch the peer's epoch, or 0 */
   refused(code: string, epoch: number): void;
 }
 

@@ -37,7 +37,7 @@ export class PeerLinks implements Transport {
   readonly #peers = new Map<string, Peer>();
   /** The IP address from which each member has last connected. A link may be made later. */
   readonly #sources = new Map<string, string | undefined>();
-  /** Members whose outage is logged already. An outage is one line, however many frames it loses. */
+  /** The members whose outage is already logged. Each outage is logged once, however many frames are lost. */
   readonly #lostMembers = new Set<string>();
   #closed = false;
 
@@ -70,7 +70,7 @@ export class PeerLinks implements Transport {
     peer?.link.heard();
   }
 
-  /** `member` has opened a connection to this node, from the IP address `source`. */
+  /** Call it when `member` has opened a connection to this node from the IP address `source`. */
   connected(member: string, source?: string): void {
     this.#sources.set(member, source);
     const peer = this.#peers.get(member);

@@ -8,7 +8,10 @@ import { cachedLookup, lookupWith } from '@kv/client-sdk/internal/dns';
 
 export class PeerRoute {
   #source: string | undefined;
-  /** False after a dial to the source address, until that succeeds or the peer is heard again. So only DNS is tried for a dead peer. */
+  /**
+   * Whether the source address is worth dialing. A dial to it clears this flag until the dial succeeds or the peer is heard again, so a
+   * dead peer is dialed only through DNS.
+   */
   #isSourceAlive = false;
   #prefersSource = false;
   #usesSource = false;
@@ -21,8 +24,8 @@ export class PeerRoute {
   }
 
   /**
-   * The peer has connected from this IP address, and is authenticated.
-   * @returns true if it has moved: it was reached at its last source address, and now has another one
+   * Records that the peer has connected from this IP address, and was authenticated.
+   * @returns true if the peer has moved: it was reached at its last source address, and now has another one
    */
   connectedFrom(remoteAddress: string): boolean {
     const source = unmapped(remoteAddress);
@@ -47,7 +50,7 @@ export class PeerRoute {
     return lookupWith(() => Promise.resolve([{ address, family: isIP(address) }]));
   }
 
-  /** The peer has said hello at this IP address. */
+  /** Records that a dial has reached the peer at this IP address. */
   reached(remoteAddress: string | undefined): void {
     this.#reachedAt = remoteAddress && unmapped(remoteAddress);
     this.#prefersSource = this.#usesSource;

@@ -19,7 +19,7 @@ export interface Credentials {
   readonly certificate: X509Certificate;
   /** The first moment at which the certificate or an authority above it expires. */
   readonly expiresAt: Date;
-  /** The one that expires at `expiresAt`. */
+  /** Which of the two expires at `expiresAt`. */
   readonly expiring: 'certificate' | 'authority';
   /** All TLS options, because `setSecureContext` keeps nothing from the previous context. */
   readonly context: SecureContextOptions;
@@ -31,7 +31,7 @@ export interface Credentials {
 export interface Owner {
   readonly clusterId: string;
   readonly id: string;
-  /** Where the other members reach it. */
+  /** The address at which the other members reach this member. */
   readonly address: string;
 }
 
@@ -88,7 +88,7 @@ export async function readCredentials(files: CredentialFiles, owner: Owner): Pro
     ca,
     minVersion: 'TLSv1.2',
     ciphers,
-    // A resumed session reports its client as authorized, even if that never showed a certificate.
+    // Disable session tickets: a resumed session reports its client as authorized, even if the client never presented a certificate.
     secureOptions: constants.SSL_OP_NO_TICKET,
   };
   return { certificate, expiresAt, expiring, context, again: () => readCredentials(files, owner) };

@@ -10,7 +10,7 @@ function token(id: string, name: string, from: number, to?: number, admin = fals
   return { id, name, createdMs, expiresMs, admin, metrics: false, grants: [], sha256: '' };
 }
 
-it('ExpiryWatch warns of tokens in their last 30 days, or in the last third of a short life, unless they have a successor', () => {
+it('ExpiryWatch warns of tokens in their last 30 days, or in the last third of a short lifetime, unless a newer token replaces them', () => {
   vi.useFakeTimers();
   const tokens = [
     token('early', 'a', -300, 31),

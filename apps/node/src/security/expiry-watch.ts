@@ -24,9 +24,9 @@ export interface ExpiryWatchDependencies {
 }
 
 const defaultEveryMs = 2000;
-/** The warning begins this long before the end, or in the last third of a short life. The alert has the same rule. */
+/** The warning begins this long before the expiry, or in the last third of a shorter lifetime. The Prometheus alert uses the same rule. */
 const soonMs = 30 * 86_400_000;
-/** Each certificate is a series of the metrics. Beyond this number, the one that was shown longest ago is forgotten. */
+/** Each certificate is a series in the metrics. Beyond this number, the least recently presented certificate is forgotten. */
 const maxCertificates = 256;
 
 export class ExpiryWatch {
@@ -59,7 +59,7 @@ export class ExpiryWatch {
     const chain = new Set<DetailedPeerCertificate>([socket.getPeerCertificate(true)]);
     // A root is its own issuer.
     for (const { issuerCertificate } of chain) if (issuerCertificate) chain.add(issuerCertificate);
-    // No certificate of `kv certificate` outlives its authority. If both expire together, use the authority's longer lifetime.
+    // A certificate from `kv certificate` never outlives its authority. If both expire together, use the authority's longer lifetime.
     const first = [...chain]
       .map((link) => ({ createdMs: Date.parse(link.valid_from), expiresMs: Date.parse(link.valid_to) }))
       .reduce((a, b) => (b.expiresMs <= a.expiresMs ? b : a));

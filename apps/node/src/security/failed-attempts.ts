@@ -4,7 +4,7 @@ import type { Clock } from '@kv/cluster-node';
 /** An address with more failures in a minute gets TOO_MANY_ATTEMPTS. */
 const maxPerMinute = 30;
 const minuteMs = 60_000;
-/** With more addresses all counts are reset, to bound the memory. */
+/** Beyond this many addresses, all counts are reset to bound the memory. */
 const maxAddresses = 10_000;
 
 export class FailedAttempts {

@@ -29,7 +29,7 @@ export function findFormerHolder(id: string, { members, elastic, healing }: Depa
   let next = id;
   for (; elastic?.former.includes(next) === true; next = successorOf(next)) formerIds.push(next);
   if (formerIds.length === 0 || members.some((member) => member.id === next)) return undefined;
-  // Any other former server would regain all rights by a join.
+  // Only a server that healing removed may rejoin. Any other former server would regain all its rights by joining.
   const mayRejoin = healing?.removed.some((removed) => removed.id === formerIds.at(-1)) === true;
   return { joinIds: mayRejoin ? [...formerIds, next] : formerIds };
 }

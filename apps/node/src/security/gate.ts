@@ -64,7 +64,7 @@ export class Gate implements ServerTls {
   /** The clients that have shown a node's certificate, such as `kv` on a server. Their rights end when that node leaves. */
   readonly #actingAsNodes = new Map<Duplex, X509Certificate>();
   #credentials: Credentials;
-  /** For connections to other members. */
+  /** The TLS context for connections to other members. */
   #dialing: SecureContext;
   readonly #renewed: ((context: Credentials['context']) => void)[] = [];
 
@@ -96,7 +96,7 @@ export class Gate implements ServerTls {
     this.#renewed.push(renewed);
   }
 
-  /** For a connection to this member: no other member's certificate is accepted, whatever the address is. */
+  /** Returns the TLS options for a connection to this member. They reject the certificate of any other member, whatever the address is. */
   dial(id: string, address: string): DialedTls {
     const { clusterId } = this.#dependencies;
     return {
@@ -184,7 +184,7 @@ export class Gate implements ServerTls {
   #remember(socket: Duplex, caller: Caller, certificate: X509Certificate): void {
     this.#known.set(socket, caller);
     const holder = holderOf(certificate);
-    // A member warns of its own certificate.
+    // Track only the expiry of client certificates, because each member warns about its own certificate.
     if (holder?.type === 'client') return this.expiries.noteCertificate(holder.name, socket as TLSSocket);
     if (socket.destroyed) return;
     this.#actingAsNodes.set(socket, certificate);

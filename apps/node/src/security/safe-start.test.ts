@@ -100,32 +100,32 @@ describe('checkSafety refuses a start', () => {
   });
 });
 
-describe('credentials expire', () => {
+describe("a node's credentials expire", () => {
   const expiry = async (options: Partial<SafetyOptions>) => {
     const { expiresAt, expiring } = (await start(options)).credentials!;
     return [expiring, Math.round((expiresAt.getTime() - Date.now()) / 86_400_000)];
   };
 
-  it('with the certificate of their chain that expires first', async () => {
+  it('when the earliest-expiring certificate of their chain expires', async () => {
     expect(await expiry(tls())).toEqual(['certificate', 730]);
     expect(await expiry(await below(validFor(5), validFor(9)))).toEqual(['authority', 5]);
     expect(await expiry(await below(validFor(9), validFor(5)))).toEqual(['authority', 5]);
   });
 
-  it('with the later one of two certificates for the same authority', async () => {
+  it('when the later of two certificates for the same authority expires', async () => {
     const old = (await withRoot(expired)).join('');
     expect(await expiry(tls(mine, old + ours.authority.certificate))).toEqual(['certificate', 730]);
   });
 });
 
-describe('a node may listen anywhere', () => {
+describe('a node may listen on any address', () => {
   it('with its certificate', async () => {
     const { address, credentials } = await start(tls());
     expect(address).toMatchObject({ host: '10.0.0.1', isLoopback: false });
     expect(credentials?.certificate.subjectAltName).toContain(id);
   });
 
-  it('with a certificate of an authority that another one has signed', async () => {
+  it('with a certificate from an intermediate authority', async () => {
     const { address } = await start(tls(mine, authorityBelow + rootAbove));
     expect(address.host).toBe('10.0.0.1');
   });

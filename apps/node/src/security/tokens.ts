@@ -14,7 +14,7 @@ export function drawToken(createdMs: number): DrawnToken {
   return { text, entry: { id, sha256: hashOf(text).toString('hex'), createdMs } };
 }
 
-/** Returns undefined if the text is no token. */
+/** Returns the id in a token, or undefined if the text is not a token. */
 export function idOfToken(text: string): string | undefined {
   return /^kv_([0-9a-z]{8})_[\w-]{43}$/.exec(text)?.[1];
 }

@@ -8,7 +8,7 @@ import { executionAsyncResource } from 'node:async_hooks';
 
 const kept: object[] = [];
 
-/** Must be called before the process allocates much, because the first full collection does the harm. */
+/** Must be called before the process allocates much, because V8 may forget the shape of ticks at the first full garbage collection. */
 export function keepTicksFast(): Promise<void> {
   return new Promise((resolve) => {
     process.nextTick(() => {

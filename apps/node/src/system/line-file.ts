@@ -12,7 +12,7 @@ export class LineFile {
   readonly #writeBytes: WriteBytes;
   readonly #reportLost: (lines: number) => void;
   #lost = 0;
-  /** The last line was written in part. */
+  /** True if the last line was only partly written. */
   #isTorn = false;
 
   /** @param reportLost writes a line that says how many were lost; called once lines can be written again */
@@ -33,7 +33,7 @@ export class LineFile {
     if (lost === 0) return;
     this.#lost = 0;
     this.#reportLost(lost);
-    // The report was lost too.
+    // If the report could not be written either, restore the count of lost lines.
     if (this.#lost > 0) this.#lost = lost;
   }
 

@@ -11,7 +11,7 @@ const maxQueued = 10_000;
 /** The indexes of the shared state: the number of finished calls, and the bytes that the last one wrote, or -1 if it failed. */
 const [finished, written] = [0, 1];
 
-/** A string, so that it needs no file beside the bundle. */
+/** The worker's source code. It is a string, so that the worker needs no file beside the bundle. */
 const program = `
   const { closeSync, writeSync } = require('node:fs');
   const { parentPort, workerData: state } = require('node:worker_threads');
@@ -51,7 +51,7 @@ export class LogThread {
   write(descriptor: number, bytes: Uint8Array): number {
     const queued = (this.#posted - Atomics.load(this.#state, finished)) | 0;
     if (queued >= maxQueued) throw new Error('too many lines wait for the log');
-    // A view would send its whole buffer.
+    // Copy the bytes, because posting a view would send its whole underlying buffer.
     this.#post(descriptor, new Uint8Array(bytes));
     if (queued > 0 || !this.#finishesWithin(waitMs)) return bytes.length;
     const count = Atomics.load(this.#state, written);

@@ -25,7 +25,7 @@ export interface LogOptions {
 }
 
 export interface ProcessLog extends Log {
-  /** Continues in a new file if the old one was renamed or removed. If that fails, it says so and keeps the old one. */
+  /** Continues in a new file if the old one was renamed or removed. If that fails, logs the failure and keeps the old file. */
   reopen(): void;
 }
 

@@ -8,7 +8,7 @@ const [minRead, maxRead] = [32, 512];
 /** The fewest connections, however low the limit is: for the other members and an operator. */
 const minConnections = 16;
 
-/** @param members of the cluster: this node has a connection of its own to each */
+/** @param members the number of members in the cluster. This node opens a connection to each */
 export function maxConnections(limit: number, members: number): number {
   const readFiles = Math.min(maxRead, Math.max(minRead, limit * readShare));
   return Math.max(minConnections, Math.floor(limit - ownFiles - readFiles - members));

@@ -1,10 +1,10 @@
-/** Requests to stop this process. */
+/** Handles the signals that ask this process to stop. */
 
 const echoMs = 500;
 
 /**
- * Returns a listener for a signal that ignores its echo. A process that npx has started gets each Ctrl-C twice: from the terminal, which
- * signals all processes in the foreground, and from npm, which passes its own signal on. Only a later signal is a second request.
+ * Returns a signal listener that ignores an immediate duplicate. A process that npx has started gets each Ctrl-C twice: from the terminal,
+ * which signals all foreground processes, and from npm, which forwards its own signal. Only a later signal is a second request.
  */
 export function withoutEcho(run: () => void): () => void {
   let lastMs = Number.NEGATIVE_INFINITY;

@@ -16,7 +16,7 @@ interface OpenTelemetry {
   readonly trace: TracerProvider & {
     setSpanContext(context: object, span: SpanContext & { readonly isRemote: boolean }): object;
   };
-  /** Since version 1.1. */
+  /** Available since version 1.1 of the API. */
   readonly createTraceState?: (text: string) => SpanContext['traceState'];
 }
 

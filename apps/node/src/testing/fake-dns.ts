@@ -36,7 +36,7 @@ export class FakeDns {
     for (const found of this.waiting.splice(0)) found(null, all);
   }
 
-  /** Later lookups wait. */
+  /** Makes later lookups wait until {@link answer} is called. */
   hang(): void {
     this.#addresses = undefined;
   }

@@ -8,7 +8,7 @@ type Lua = fc.Arbitrary<string>;
 
 /** Returns one of the words. */
 const of = (words: string): Lua => fc.constantFrom(...words.trim().split(/\s+/));
-/** Each `${…}` is drawn anew. */
+/** A template tag for Lua source. Each `${…}` is a separate random value. */
 const lua = (texts: TemplateStringsArray, ...parts: Lua[]): Lua =>
   fc.tuple(...parts).map((drawn) => String.raw(texts, ...drawn));
 const list = (item: Lua, maxLength: number, separator = ', '): Lua =>
@@ -53,7 +53,7 @@ const text = fc.oneof(
   numeral,
 );
 const odd = of('nil true false {} cjson.null "x" "2"');
-/** The arguments of the libraries. A few have the wrong type. */
+/** Arguments for the functions of Lua's libraries. A few have the wrong type. */
 const [n, s] = [mostly(number, fc.oneof(odd, numeral)), mostly(text, fc.oneof(odd, finite))];
 const index = fc.oneof(
   small,

@@ -19,7 +19,7 @@ export interface RawRequest {
   readonly body?: Uint8Array | string;
   /** Default: plain HTTP. */
   readonly tls?: ClientTls;
-  /** Keeps connections. Default: each request has one of its own. */
+  /** An agent that reuses connections. Default: each request has its own connection. */
   readonly agent?: Agent;
 }
 

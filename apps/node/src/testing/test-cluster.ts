@@ -12,14 +12,14 @@ import { clusterId, type TestCertificates } from './test-certificates.ts';
 export interface TestClusterOptions {
   readonly nodes?: number;
   readonly replicas?: number;
-  /** MiB. Default 64. */
+  /** The request budget in MiB. Default: 64. */
   readonly requestBudget?: number;
   readonly connectionsPerAddress?: number;
-  /** Milliseconds, which may be fewer than `--heal-after` allows. */
+  /** The healing delay in milliseconds, which may be shorter than `--heal-after` allows. */
   readonly healAfter?: Config['healAfter'];
   /** The value of `--cors`. */
   readonly cors?: string[];
-  /** Everything is logged, to `node.log` in the folder of each node. Default: nothing. */
+  /** If true, each node logs everything to `node.log` in its folder. Default: no logging. */
   readonly logged?: boolean;
   /** Keyspaces in addition to `default`. */
   readonly keyspaces?: TopologyConfig['keyspaces'];
@@ -27,9 +27,9 @@ export interface TestClusterOptions {
   readonly dataCentres?: readonly string[];
   /** Number of additional members that never start. */
   readonly absent?: number;
-  /** The nodes serve Redis clients, with this value of `--redis-databases`. */
+  /** If set, the nodes serve Redis clients, with this value of `--redis-databases`. */
   readonly redisDatabases?: string;
-  /** The nodes speak TLS. */
+  /** If set, the nodes use TLS with these certificates. */
   readonly certificates?: TestCertificates;
 }
 
@@ -71,7 +71,7 @@ export class TestCluster {
     writeFileSync(this.topologyFile, JSON.stringify(this.topology));
   }
 
-  /** Starts all nodes, and waits until they are ready, or with absent members until they serve. */
+  /** Starts all nodes, and waits until they are ready. If some members are absent, it waits only until the nodes serve requests. */
   static async start(options: TestClusterOptions = {}): Promise<TestCluster> {
     const folder = mkdtempSync(join(tmpdir(), 'kv-node-'));
     const { nodes = 3, absent = 0 } = options;

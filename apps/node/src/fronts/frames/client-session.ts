@@ -10,9 +10,9 @@ import type { Connection } from '../../network/connection.ts';
 
 /** The limit for one client's requests in progress. A higher value lets one client take more of the node. */
 const maxRequests = 1024;
-/** Bytes of answers that may wait for one client. */
+/** The limit for the bytes of answers that are queued for one client. */
 const maxQueuedBytes = 8 * 1024 * 1024;
-/** Bytes of waiting answers that the budget does not count, such as refusals for lack of room. */
+/** The limit for queued answers that the memory budget does not count, such as refusals for lack of memory. */
 const maxUncountedBytes = 256 * 1024;
 
 /** Callbacks for when the session becomes busy, and when it becomes idle. */
@@ -38,7 +38,7 @@ export class ClientSession {
     this.#budget = budget;
   }
 
-  /** Requests under way. */
+  /** The number of requests in progress. */
   get requests(): number {
     return this.#requests;
   }

@@ -113,7 +113,7 @@ function framesOf({ bytes }: RawConnection): Frame[] {
 const bytesOf = (frame: Uint8Array): string => Buffer.from(frame).toString('latin1');
 
 describe('FrameServer, on Upgrade: kv/1', () => {
-  it('switches protocols and says hello first', async () => {
+  it('switches protocols, and sends its hello as the first frame', async () => {
     const connection = dial();
     await connection.write(upgrade);
     await eventually(() => framesOf(connection).length === 1);
@@ -188,7 +188,7 @@ describe('FrameServer, on Upgrade: kv/1', () => {
     for (const { socket } of [client, peer]) socket.destroy();
   });
 
-  it('stops reading from a client that has too many requests under way, and goes on when they are answered', async () => {
+  it('stops reading from a client with too many requests in progress, and resumes when they are answered', async () => {
     const asked = 10_000;
     const perChunk = Math.ceil(65_536 / request.length);
     const replies: (() => void)[] = [];
@@ -207,7 +207,7 @@ describe('FrameServer, on Upgrade: kv/1', () => {
     connection.socket.destroy();
   });
 
-  it('holds a connection that arrives early until the member is open', async () => {
+  it('makes an early connection wait until the member is open', async () => {
     present = false;
     const early = dial();
     await early.write(upgrade + bytesOf(helloFrame(helloOf('node'))) + bytesOf(request));

@@ -50,26 +50,23 @@ export interface FrameServerDependencies {
 }
 
 /**
- * Answers that wait for a client use memory of the node. Longer: clients that do not read keep this memory for longer. Shorter: a client
- * behind a slow network loses its connection when many large answers leave together.
+ * How long queued answers may make no progress. With a longer timeout, clients that do not read tie up memory for longer. With a shorter
+ * one, a client on a slow network loses its connection when many large answers are sent together.
  */
 const defaultUnreadTimeoutMs = 20_000;
-/**
- * The number of progress checks in that time. The server counts checks, not time, because a paused process sends
- * nothing.
- */
+/** The number of progress checks per unread timeout. The server counts checks, not time, because a paused process sends nothing. */
 const maxStalledChecks = 20;
 /**
- * Node.js sends all waiting answers in one write, and shows no progress until that ends. So a client gets the timeout
- * once more for each this many queued bytes.
+ * Node.js sends all queued answers in one write, and reports no progress until the write ends. So the timeout is extended by its own length
+ * for each multiple of this many queued bytes.
  */
 const bytesPerTimeout = 4 * 1024 * 1024;
-/** Connections that may wait for the member to open. */
+/** The maximum number of connections that may wait for the member to open. */
 const maxEarly = 256;
 
 /**
- * A member sends on one connection only. If it opens another, it has given the old one up, but a firewall may have dropped that news.
- * The frames that are still on their way get this long. A connection with only padding probes the path, and replaces none.
+ * How long a member's old connection stays open for frames in transit, after the member has opened a new one. The server must close it,
+ * because a firewall may have dropped the member's close. A connection with only padding is a probe, and replaces no connection.
  */
 const replacedLingerMs = 10_000;
 
@@ -107,7 +104,7 @@ export class FrameServer {
     return this.#connections.size;
   }
 
-  /** Requests of clients that are under way. */
+  /** The number of client requests in progress. */
   get requests(): number {
     return [...this.#clients.values()].reduce((sum, client) => sum + client.requests, 0);
   }
@@ -170,8 +167,8 @@ export class FrameServer {
   }
 
   /**
-   * A member that was removed while it was frozen still has its connections, and nobody dials it any more. It learns
-   * of its removal when its next hello is refused.
+   * Closes the connections of removed members. A member that was removed while frozen still has its connections, and nobody dials it. It
+   * learns of its removal when it reconnects and its hello is refused.
    */
   #endFormer(): void {
     for (const [connection, { nodeId }] of this.#peers) {
@@ -248,15 +245,15 @@ export class FrameServer {
     try {
       return admit?.(socket, hello);
     } catch (error) {
-      // A certificate may name only a host, and the cluster forgets the host of a member that has left or was removed.
-      // That member needs the refusal which says so, or it would try for ever.
+      // A certificate may name only a host, and the cluster forgets the host of a former member, so authentication fails. Tell that member
+      // that it is no longer a member, or it would retry forever.
       const isTrusted = socket instanceof TLSSocket && socket.authorized;
       if (isTrusted && hello.role === 'node' && isMember?.(hello.nodeId) === false) member.checkHello(hello);
       throw error;
     }
   }
 
-  /** Logs each member separately, but all clients together: they are many, and their ids change. */
+  /** Logs a lost connection. Members are logged separately, but clients together, because they are many and their ids change. */
   #lost(who: Pick<Hello, 'role' | 'nodeId'> | undefined, error: Error): void {
     if (who === undefined) this.#limiter.countClosing('hello');
     const { faults, nameOf = (id: string) => id } = this.#dependencies;

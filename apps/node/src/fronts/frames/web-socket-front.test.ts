@@ -35,7 +35,7 @@ afterEach(() => {
 
 const urlOf = (cluster: TestCluster) => `${cluster === secured ? 'wss' : 'ws'}://127.0.0.1:${cluster.ports[0]}`;
 
-/** Connects the SDK as a page does. */
+/** Connects the SDK in the same way as a web page does. */
 function connectPage(cluster: TestCluster, options: ClientOptions, token?: string) {
   vi.stubGlobal(
     'WebSocket',
@@ -72,7 +72,7 @@ function helloOf(role: Hello['role']): Uint8Array {
   return helloFrame({ ...own, role, clusterId: anyClusterId, nodeId: memberId(9), authentication: new Uint8Array(0) });
 }
 
-describe('a page at a node without a certificate', () => {
+describe('a web page that connects to a node without a certificate', () => {
   it.each([
     ['an origin that --cors names', named, 'kv.example'],
     ['the origin of the node', 'http://localhost:1', 'localhost:1'],
@@ -100,7 +100,7 @@ describe('a page at a node without a certificate', () => {
   });
 });
 
-describe('a page at a node with a certificate', () => {
+describe('a web page that connects to a node with a certificate', () => {
   const withCertificate = { cert: administrator.cert, key: administrator.key };
   const origin = 'https://other.example';
 
@@ -137,7 +137,7 @@ describe('a WebSocket connection', () => {
     expect(messages).toMatchObject([{ type: 'hello' }, { type: 'error', code: 'FORBIDDEN' }]);
   });
 
-  it('gets advice if a proxy has left its prefix in the path', async () => {
+  it('gets an error with advice if a proxy has left its prefix in the path', async () => {
     const { messages, closed } = await openRaw({}, '/kv/v1/frames');
     await closed;
     expect(JSON.stringify(messages)).toContain('a proxy must remove its prefix');
@@ -176,7 +176,7 @@ describe('a WebSocket connection', () => {
     expect(served.map(({ socket }) => socket.readyState)).toEqual([WebSocket.CLOSED, WebSocket.OPEN, WebSocket.OPEN]);
   });
 
-  it('gets advice if a proxy has dropped its upgrade headers', async () => {
+  it('gets an error with advice if a proxy has dropped its upgrade headers', async () => {
     const answer = await send({ port: plain.ports[0]!, method: 'GET', path: '/v1/frames' });
     expect([answer.status, problemOf(answer).detail]).toEqual([400, expect.stringContaining('a proxy must pass')]);
   });

@@ -18,12 +18,12 @@ export interface WebSocketFrontDependencies extends PageRules {
   readonly frames: Pick<FrameServer, 'take' | 'turnAway'>;
 }
 
-/** Limit per message. Even a fragment of one byte keeps its whole read buffer of up to 64 KiB in memory. */
+/** The maximum number of fragments per message. Even a one-byte fragment keeps its whole read buffer of up to 64 KiB in memory. */
 const maxFragments = 64;
 
 export class WebSocketFront {
   readonly #dependencies: WebSocketFrontDependencies;
-  /** Most nodes never get a WebSocket, so the first one loads the library. */
+  /** The library is loaded when the first WebSocket arrives, because most nodes never get one. */
   #server: Promise<WebSocketServer> | undefined;
 
   constructor(dependencies: WebSocketFrontDependencies) {

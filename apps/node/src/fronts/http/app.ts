@@ -49,7 +49,7 @@ import { relayToStarter, starterPaths } from './starter-relay.ts';
 import { addWatchRoutes, type WatchRoutesDependencies } from './watches/watch-routes.ts';
 
 export type HttpApp = Hono<{ Bindings: HttpBindings }> & {
-  /** The server offers each request to the shortcut before it calls `fetch`. */
+  /** Serves ordinary key requests without Hono's router. The server tries it before it calls `fetch`. */
   shortcut?: Shortcut;
 };
 
@@ -73,12 +73,12 @@ export interface HttpAppDependencies extends ClusterRoutesDependencies, MetricsD
   readonly nameOf: KeyRoutesDependencies['nameOf'];
   readonly maxValueBytes: number;
   readonly admitStream?: NonNullable<WatchRoutesDependencies['admitStream']>;
-  /** Default: no backup can be made of this node. */
+  /** Makes the copies for backups. If it is absent, this node cannot be backed up. */
   readonly copy?: BackupRoutesDependencies['copy'];
   readonly keptLog?: KeptLog;
   readonly founding?: () => FoundingView;
   readonly lastBackup?: BackupRoutesDependencies['lastBackup'];
-  /** Default: every caller may do everything. */
+  /** Authenticates callers. If it is absent, every caller may do everything. */
   readonly access?: HttpAccess | undefined;
   /** The origins whose pages may send requests from a browser, or `*`. Default: none. */
   readonly cors?: readonly string[];
@@ -86,7 +86,7 @@ export interface HttpAppDependencies extends ClusterRoutesDependencies, MetricsD
   readonly loopbackAddresses?: (() => readonly string[]) | undefined;
   /** The origin of the program that offers the dashboard's "Try it". */
   readonly starter?: string | undefined;
-  /** Refuses all changes of the members, with this reason. Default: they can change. */
+  /** If set, all membership changes are refused with this reason. */
   readonly whyMembersAreFixed?: string;
   readonly log: Log;
   readonly tracer?: Tracer | undefined;
@@ -127,7 +127,7 @@ export function createHttpApp(dependencies: HttpAppDependencies): HttpApp {
     callerOf: access === undefined ? () => undefined : authenticatedCaller,
   };
   addKeyRoutes(app, withEntrance);
-  // With `--cors` there is no shortcut, because a middleware must add headers to every answer.
+  // `--cors` disables the shortcut for key requests, because a middleware must add headers to every answer.
   if (origins.length === 0)
     app.shortcut = keyShortcut({ handlers: keyHandlers(withEntrance), access, problemOf, mayRead });
   addKeyspaceRoutes(app, withEntrance);

@@ -269,7 +269,7 @@ describe('a cluster in which two of three replicas do not answer', () => {
       const before = ignored;
       const response = crippledAsk(method, `a?${level}=2&timeout=150`);
       await eventually(() => ignored > before);
-      // The replica answers in order, so the earlier request has its answer when this one ends.
+      // The replica answers in order, so once this request ends, the replica has also answered the earlier request.
       await crippledAsk(method, `first?${level}=1`);
       return { response };
     });
@@ -292,7 +292,7 @@ describe('a cluster in which two of three replicas do not answer', () => {
     expect(problemOf(response)).toMatchObject({ code: 'DEADLINE_PASSED', outcome: 'timed-out', needed: 2, got: 1 });
   });
 
-  it('answers 503 when too few replicas can be reached, naming how many were needed and got', async () => {
+  it('answers 503 when too few replicas can be reached, and reports how many were needed and how many answered', async () => {
     await crippled.stopNode(2);
     const write = await crippledAsk('PUT', 'a?w=3');
     expect(write.status).toBe(503);
@@ -344,7 +344,7 @@ describe('a slow client', () => {
   it.each([
     ['headers', 'GET /livez HTTP/1.1\r\nHost: x\r\nX-Slow: '],
     ['a body', `PUT ${keys}/slow HTTP/1.1\r\nHost: x\r\nContent-Length: 100\r\n\r\nx`],
-  ])('that trickles %s is cut off', async (_what, beginning) => {
+  ])('that sends %s too slowly is disconnected', async (_what, beginning) => {
     const address = server.server.address();
     const connection = new RawConnection(typeof address === 'object' ? (address?.port ?? 0) : 0);
     await connection.write(beginning);
@@ -355,7 +355,7 @@ describe('a slow client', () => {
   });
 });
 
-it('an idle connection does not block other requests', async () => {
+it('with an idle connection does not block other requests', async () => {
   const idle = connect(cluster.ports[0] ?? 0, '127.0.0.1');
   expect((await ask('GET', '/livez')).status).toBe(200);
   idle.destroy();

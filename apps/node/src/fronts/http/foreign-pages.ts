@@ -1,6 +1,6 @@
 /**
- * Rules for web pages of other origins. Their requests come from the browser of a user, and may present the user's certificate: no page
- * may use that unless its origin is named.
+ * Rules for web pages of other origins. Their requests come from a user's browser, and may present the user's certificate. A page may use
+ * that certificate only if `--cors` names its origin.
  */
 import type { IncomingHttpHeaders } from 'node:http';
 import { isIP } from 'node:net';
@@ -56,7 +56,7 @@ export function refuseForeignPages(allowed: readonly string[]): MiddlewareHandle
  */
 export function refuseReboundPages(allowed: readonly string[], members: PageRules['members']): MiddlewareHandler {
   return ({ req }, next) => {
-    // Browsers send `Origin` with every change.
+    // Browsers send `Origin` with every request that can change data.
     const origin = req.header('origin');
     const isChange = !['GET', 'HEAD', 'OPTIONS'].includes(req.method);
     if (!isChange || origin === undefined) return next();
@@ -100,11 +100,11 @@ export function refuseReboundReads(mayRead: (host: string) => boolean): Middlewa
 }
 
 export interface PageRules {
-  /** Origins, or `*`. */
+  /** The allowed origins, or `*`. */
   readonly allowed: readonly string[];
   /** True if the node has a certificate. */
   readonly isCertified: boolean;
-  /** The names in their addresses are trusted. */
+  /** Returns the members. The host names in their addresses are trusted. */
   readonly members: () => readonly { readonly address: string }[];
 }
 
@@ -138,7 +138,9 @@ function isForeignPage(origin: string, host: string | undefined, site: string | 
   return /^null$|:\/\//.test(origin) && !origin.endsWith(`://${host ?? ''}`);
 }
 
-/** A page with `https` reaches a node without a certificate only through a proxy. */
+/**
+ * True if the request may come from DNS rebinding. An `https` page cannot: it reaches a node without a certificate only through a proxy.
+ */
 function mayBeRebound(origin: string, host: string | undefined, members: PageRules['members']): boolean {
   const name = hostName(host ?? '');
   return !(

@@ -27,9 +27,9 @@ export interface HttpServerDependencies {
   readonly limits?: Partial<HttpLimits>;
   /** Limits the number of connections. Default: no limit. */
   readonly limiter?: Pick<ConnectionLimiter, 'admit' | 'replace' | 'begin' | 'end' | 'countClosing'>;
-  /** The server then speaks TLS only. Default: plain HTTP. */
+  /** If set, the server accepts only TLS. Default: plain HTTP. */
   readonly tls?: ServerTls | undefined;
-  /** True in an application's process. Otherwise Hono replaces the global `Request` and `Response` with quicker ones. */
+  /** Set it in an application's process. If it is false, Hono replaces the global `Request` and `Response` with faster versions. */
   readonly keepsGlobals?: boolean;
 }
 
@@ -50,8 +50,8 @@ export interface HttpLimits {
   /** How often Node.js checks `headersTimeout` and `requestTimeout`. */
   readonly connectionsCheckingInterval: number;
   /**
-   * How long an idle connection stays open. Clients and load balancers must close it first, and Google's keeps it for 600 s. At the
-   * limit of connections, idle ones make room for new ones.
+   * How long an idle connection stays open. Clients and load balancers must be the first to close it, and Google's load balancer waits 600
+   * s. At the connection limit, idle connections are closed to make room for new ones.
    */
   readonly keepAliveTimeout: number;
   /** The limit for request line and headers. A key of 4096 escaped bytes fits, so a bad key gets its own error. */
@@ -130,7 +130,7 @@ export class HttpServer {
     });
   }
 
-  /** Requests under way. */
+  /** The number of requests in progress. */
   get requests(): number {
     return this.#requests;
   }

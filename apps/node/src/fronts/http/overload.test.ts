@@ -105,7 +105,7 @@ describe('a node whose request budget is nearly full', () => {
     await eventually(() => requestBytes() === 0);
   });
 
-  it('admits a large batch only if it is alone, and charges the values of its gets to the budget', async () => {
+  it('admits a large batch only if no other request is running, and charges the values of its gets to the budget', async () => {
     const path = '/v1/keyspaces/default/batch';
     const value = { text: 'x'.repeat(600_000) };
     const batchOf = (operations: object[]): Promise<Buffer> =>

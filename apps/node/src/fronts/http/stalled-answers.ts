@@ -11,7 +11,7 @@ export function stallWatch(checkMs: number): (socket: Socket) => void {
   return (socket) => {
     const last = checks.get(socket);
     const now = { waiting: waitingBytes(socket), at: performance.now() };
-    // A longer interval means that the socket was active in between.
+    // If the last check was much longer ago than `checkMs`, the socket was active in between and restarted its timer.
     const isStalled = now.waiting === last?.waiting && now.at - last.at < 1.5 * checkMs;
     if (isStalled) socket.destroy();
     else socket.setTimeout(checkMs);
@@ -19,7 +19,7 @@ export function stallWatch(checkMs: number): (socket: Socket) => void {
   };
 }
 
-/** Internal fields of Node.js. They are not documented, but nothing else tells how much of a long write has left. */
+/** Internal fields of Node.js. They are undocumented, but they are the only way to tell how much of a long write was sent. */
 interface Handle {
   readonly writeQueueSize?: number;
   /** With TLS: the handle of the underlying TCP connection. */

@@ -1,6 +1,6 @@
 /**
- * `/ui/try-it/…`: passes the buttons of "Try it" on to the starter. A browser that reaches this node through a forwarded port cannot
- * reach the starter's own port. These paths are not part of the API.
+ * `/ui/try-it/…`: forwards the button presses of "Try it" to the starter, the program that started the nodes. A browser that reaches this
+ * node through a forwarded port cannot reach the starter's own port. These paths are not part of the API.
  */
 import type { HttpBindings } from '@hono/node-server';
 import type { MiddlewareHandler } from 'hono';
@@ -17,7 +17,7 @@ export function relayToStarter(starter: string): MiddlewareHandler {
     if (button === undefined || (method !== 'GET' && method !== 'POST')) {
       throw new Problem('NOT_FOUND', '"Try it" has no such button');
     }
-    // The starter obeys only the origins of its nodes.
+    // The starter accepts requests only from the origins of its nodes.
     const headers = { origin: `http://127.0.0.1:${env.incoming.socket.localPort}` };
     const answer = await fetch(`${starter}/${button}`, { method, headers }).catch((cause: unknown) => {
       throw new Problem('NOT_READY', 'the starter does not answer', { cause });

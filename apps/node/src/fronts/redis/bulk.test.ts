@@ -1,4 +1,4 @@
-/** Atomic commands beyond the limits of the SDK. */
+/** Atomic Redis commands that exceed the size limits of the SDK's atomic requests. */
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { RespClient } from '../../testing/resp-client.ts';
 import { TestCluster } from '../../testing/test-cluster.ts';

@@ -1,4 +1,4 @@
-/** Real clients, unchanged, against a cluster. */
+/** Runs unmodified Redis client libraries and tools against a cluster. */
 // @module-tag thorough
 import { execFile, spawnSync } from 'node:child_process';
 import { delimiter, join } from 'node:path';

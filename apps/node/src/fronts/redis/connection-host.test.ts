@@ -17,7 +17,7 @@ function startNode() {
   return { admission, connect, read };
 }
 
-it('ConnectionHost lets a reply exceed the request budget up to its limit, and other connections are still served', () => {
+it('ConnectionHost lets a reply exceed the request budget up to the reply limit, and still serves other connections', () => {
   const { admission, read } = startNode();
   const large = read();
   for (let step = 0; step < 64; step++) large.grow(maxBytes / 64);
@@ -29,7 +29,7 @@ it('ConnectionHost lets a reply exceed the request budget up to its limit, and o
   expect(admission.heldBytes).toBe(0);
 });
 
-it('a second large reply is refused until the first one was sent, also across a change of the token', () => {
+it('a second large reply is refused until the first reply was sent, even if the connection changes its token', () => {
   const { admission, connect, read } = startNode();
   const first = connect();
   expect(first.hold(maxBytes)).toBe(true);

@@ -1,4 +1,4 @@
-/** Takes each command of a connection through the entrance: its memory is reserved, and its rights are checked. */
+/** Admits each command of a Redis connection: reserves the command's memory, and checks the caller's rights. */
 import type { Socket } from 'node:net';
 import type { TLSSocket } from 'node:tls';
 import { type BudgetShare, type Caller, type ClientBudget, RequestError } from '@kv/cluster-node';

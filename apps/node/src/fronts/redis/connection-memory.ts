@@ -40,7 +40,9 @@ export class ConnectionMemory {
     return true;
   }
 
-  /** Counts memory that is already in use, or with a negative number frees some. Returns false if there is no room. */
+  /**
+   * Counts memory that is already in use, even beyond the budget, or frees memory if `more` is negative. Returns false if it did not fit.
+   */
   add(more: number): boolean {
     if (this.tryAdd(more)) return true;
     this.#bytes += more;

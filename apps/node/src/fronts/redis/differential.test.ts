@@ -79,7 +79,7 @@ const pattern = some(of('*', '*', '?', 'a', 'b', '[', ']', '^', '-', '\\', '[a-b
 );
 
 const field = of('f', 'g', '1', '', '__proto__', '\xc3\xa9', '\0\xff');
-// Most commands on hashes use keys that most other commands leave alone, or nearly all would find the wrong type.
+// Hash commands mostly use keys of their own. Otherwise nearly all of them would fail on a key of the wrong type.
 const hash = fc.oneof({ weight: 3, arbitrary: of('h', 'ah') }, key);
 const onHashes = fc.oneof(
   line(of('HSET', 'HSET', 'HMSET'), hash, some(line(field, value), 1, 3)),
@@ -154,7 +154,10 @@ const direct = fc
   .filter((words) => hasOneCondition(words) && !isRandom(words));
 // Redis checks a name only up to its first zero byte, and so accepts control characters. We refuse them.
 const clientName = value.map((name) => name.replace('\0', ''));
-/** A script hides its command from the comparison, which then cannot allow for times and for the order of fields. */
+/**
+ * True if the command may run in a script. The comparison cannot see a script's command, so it cannot tolerate differing times or field
+ * order.
+ */
 const suitsScript = (words: string[]) =>
   hasOneCondition(words) && !/TTL|EXPIRETIME|UNWATCH|HGETALL|HKEYS|HVALS|HRANDFIELD|HSCAN/.test(words[0] ?? '');
 const scripted = line(
@@ -170,7 +173,7 @@ const scripted = line(
   }),
 );
 const command = fc.oneof({ weight: 5, arbitrary: direct }, scripted);
-// No AUTH names an unknown user: within a pipeline Redis 8.8 sends no reply to that.
+// AUTH never names an unknown user here, because within a pipeline Redis 8.8 sends no reply to such an AUTH.
 const outside = fc.oneof(
   line('WATCH', some(key, 1, 2)),
   line('KEYS', pattern),

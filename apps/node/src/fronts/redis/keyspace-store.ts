@@ -275,7 +275,7 @@ function partOf({ key, expected, to }: Change<Version>): AtomicPart & { readonly
   if (to === 'keep') return { key, condition };
   if (to === 'delete') return { key, condition, to: { type: 'delete' } };
   const { value, contentType, deadline } = to;
-  // Without a deadline a Redis key lives for ever, whatever the keyspace's default is.
+  // `ttlMs: 0` overrides the keyspace's default, because a Redis key without a deadline never expires.
   return { key, condition, to: { type: 'put', value, contentType, ttlMs: 0, deadline } };
 }
 

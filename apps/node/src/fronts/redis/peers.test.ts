@@ -12,7 +12,10 @@ it.each([
   expect(publicRedisAddress({ host, port: 6379, isLoopback: host === '127.0.0.1' }, own, hasTls)).toBe(address);
 });
 
-/** The first state is this node's. `cut off`: alive, but hears no majority. `local`: the same, but its data centre serves the keyspace. */
+/**
+ * Builds a view in which the first state is this node's. `cut off`: alive, but hears no majority. `local`: also cut off, but its data
+ * centre serves the keyspace.
+ */
 function viewOf(isServing: boolean, ...states: string[]) {
   const members = states.map((state, index) => ({
     ...{ id: `${index}`, name: `node-${index}`, generation: 1, voter: index < 3 },

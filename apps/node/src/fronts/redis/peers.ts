@@ -7,7 +7,7 @@ import type { RedisMember } from './keyspace-store.ts';
 
 export interface PeerView {
   readonly peers: readonly Peer[];
-  /** False if this node hears too few others to tell their failure from its own isolation. True if its data centre serves the keyspace. */
+  /** True if this node hears enough others to tell their failure from its own isolation, or if its data centre serves the keyspace. */
   readonly canJudge: boolean;
 }
 

@@ -93,7 +93,7 @@ describe('three nodes with Redis ports', () => {
     for (const client of clients) client.socket.destroy();
   });
 
-  it('set wantsTurn for an EXPIRE that keeps conflicting with INCR', async () => {
+  it('ask for priority (wantsTurn) for an EXPIRE that keeps conflicting with INCR', async () => {
     using limiter = open(0);
     using rival = open(1);
     await rival.run('INCR rate');
@@ -144,7 +144,7 @@ describe('three nodes with Redis ports', () => {
     expect(await client.run('MGET k l')).toEqual([['$last', 'nil']]);
   });
 
-  it('free a lock when it expires', async () => {
+  it('release a lock when its key expires', async () => {
     using first = open(0);
     using second = open(1);
     expect(await first.run('SET lock one NX PX 50')).toEqual(['+OK']);

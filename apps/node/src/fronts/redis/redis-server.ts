@@ -21,11 +21,11 @@ export interface RedisServerDependencies {
   readonly maxReplyBytes: number;
   readonly log: Pick<Log, 'error'>;
   readonly limiter: Pick<ConnectionLimiter, 'admit' | 'replace' | 'begin' | 'end' | 'countClosing'>;
-  /** The server then speaks TLS only, and asks for a token or a certificate. */
+  /** If set, the server accepts only TLS, and requires a token or a certificate. */
   readonly gate: Gate | undefined;
 }
 
-/** How long a client may read no reply, or take to send one command. */
+/** How long a client may leave its replies unread, or take to send one command. */
 const stallTimeoutMs = 30_000;
 /** The server counts checks, not time, because a paused process reads and sends nothing. */
 const maxStalledChecks = 30;
@@ -52,7 +52,7 @@ export class RedisServer {
   readonly #scripts: Scripts | undefined;
   readonly #overflow: Overflow;
   readonly #checkTimer: NodeJS.Timeout;
-  /** The keyspaces for which this node has told a Sentinel client that it is the master. Removed when it cannot serve them. */
+  /** The keyspaces for which this node has told a Sentinel client that it is the master. One is removed when the node cannot serve it. */
   readonly #announced = new Set<string>();
   /** Set while the node serves. */
   #open: Opened | undefined;
@@ -88,14 +88,14 @@ export class RedisServer {
     return this.#served.size;
   }
 
-  /** Commands under way. */
+  /** The number of commands in progress. */
   get requests(): number {
     return [...this.#served.values()].reduce((sum, { session }) => sum + session.running, 0);
   }
 
   open(member: RedisMember): void {
     const { databases } = this.#dependencies;
-    // Two numbers for one keyspace share a store, which keeps the commands for a key in order.
+    // Two database numbers for the same keyspace share one store, so that the commands for a key stay in order.
     const stores = new Map([...databases.values()].map((name) => [name, new KeyspaceStore(member, name)]));
     const numbered = [...databases].map(([number, name]) => [number, stores.get(name) as Store] as const);
     this.#open = { member, name: member.status().name, databases: new Map(numbered) };
@@ -175,7 +175,9 @@ export class RedisServer {
     return view;
   }
 
-  /** Only a node that can judge publishes events. An isolated node sees all others fail, and must not attract their clients. */
+  /**
+   * Publishes Sentinel events, but only if `canJudge` is true. An isolated node sees all others fail, and must not attract their clients.
+   */
   #publishEvents(): void {
     // Only Sentinel clients create views, so a node without such clients does no work here.
     if (this.#peerViews.size === 0) return;

@@ -15,7 +15,7 @@ const codes: Readonly<Record<string, string>> = {
   DISK_FULL: 'OOM',
 };
 
-/** Any other error than a refusal is a bug, and is returned unchanged. */
+/** Converts a refusal to a Redis error. Any other error is a bug, and is returned unchanged. */
 export function asReplyError(error: unknown): unknown {
   if (!(error instanceof RequestError || error instanceof Problem)) return error;
   return new ReplyError(`${error.message} (${error.code})`, codes[error.code], { cause: error });
@@ -31,7 +31,7 @@ export function refuse(error: unknown): never {
   throw asReplyError(error);
 }
 
-/** @param receipt of a write */
+/** @param receipt the receipt, if the failed request was a write */
 export function unavailable(reason: string, receipt?: Receipt): ReplyError {
   const code = receipt !== undefined && failedForDiskSpace(receipt) ? 'OOM' : 'TRYAGAIN';
   return new ReplyError(

@@ -46,14 +46,15 @@ export async function retry<Result>(
       if (tenant !== undefined) servedAt.set(tenant, performance.now());
       return result;
     }
-    // A refusal does not count while other commands of the connection are served.
+    // BUSY does not count as a failed try while other commands of the connection are being served.
     if (isBusy(result.cause) && advancedAt() > seenAdvance) {
       [failures, seenAdvance] = [0, advancedAt()];
       continue;
     }
     const pauseMs = pausesMs[failures++];
     if (pauseMs === undefined) throw result;
-    // Only another try can learn whether a write was made. So such a write gets one, however late it is.
+    // Only another try can find out whether a write was applied. So a write with an unknown outcome gets one more try, even after the
+    // deadline.
     const isOwedTry: boolean = result.code === 'UNKNOWN' && !wasUnknown;
     if (!isOwedTry && performance.now() + pauseMs > retryUntil) throw result;
     wasUnknown ||= isOwedTry;

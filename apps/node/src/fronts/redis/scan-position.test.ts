@@ -55,6 +55,6 @@ it('SCAN finds every key although the partitions split between its pages', async
   }
   expect((await atOneNode.readRest()).sort()).toEqual([...all].sort());
   expect((await inOneTag.readRest()).sort()).toEqual([...tagged].sort());
-  // Another node than the one that issued the cursor may repeat keys.
+  // A node other than the one that issued the cursor may return keys again.
   expect(new Set(await atTwoNodes.readRest())).toEqual(new Set(spread));
 });

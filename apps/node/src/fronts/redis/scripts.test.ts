@@ -28,7 +28,7 @@ async function countAtAllNodes(calls: number, ...keys: string[]) {
 const countsUpTo = (length: number) => Array.from({ length }, (_, index) => `:${index + 1}`).sort();
 
 it('concurrent scripts on one key at three nodes all succeed, and lose no update', async () => {
-  // A caller gives up after 5 s, which a busy machine can take for its turn. So the clock of the nodes runs slower.
+  // A caller gives up after 5 s, and on a busy machine it can wait that long for its turn. So the test slows the nodes' clock down.
   const now = performance.now.bind(performance);
   const startedAt = now();
   const slowClock = vi.spyOn(performance, 'now').mockImplementation(() => startedAt + (now() - startedAt) / 20);
@@ -36,7 +36,7 @@ it('concurrent scripts on one key at three nodes all succeed, and lose no update
   expect((await countAtAllNodes(5, 'hot')).sort()).toEqual(countsUpTo(105));
 });
 
-// Like transactions, scripts for several keys claim no turn at the owners. So a script may get TRYAGAIN.
+// Like transactions, scripts for several keys do not ask the owners for priority after a conflict. So a script may get TRYAGAIN.
 it('a script for two keys loses no update', async () => {
   const counts = (await countAtAllNodes(3, 'left', 'right')).filter((reply) => !reply.startsWith('-TRYAGAIN'));
   expect(counts.sort()).toEqual(countsUpTo(counts.length));

@@ -1,4 +1,4 @@
-/** Real clients of Sentinel, unchanged, while their node fails. */
+/** Runs unmodified Sentinel clients while their node fails. */
 // @module-tag thorough
 import { rmSync, writeFileSync } from 'node:fs';
 import { Redis } from 'ioredis';

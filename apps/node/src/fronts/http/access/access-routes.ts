@@ -36,7 +36,7 @@ export function addAccessRoutes(
   app: Hono<{ Bindings: HttpBindings }>,
   { member, access }: AccessRoutesDependencies,
 ): void {
-  /** Returns the header that names the members which may not have the change yet. */
+  /** Applies a change, and returns the header that names the members which may not have the change yet. */
   const change = async (incoming: IncomingMessage, asked: AccessChange): Promise<ReturnType<typeof behindHeader>> => {
     const { timeoutMs } = readParameters(incoming, ['timeout']);
     if (asked.kind !== 'revoke')
@@ -45,7 +45,10 @@ export function addAccessRoutes(
     return behindHeader(requireDecided(result, member().topology, 'list the tokens to find out'));
   };
 
-  /** A member that was cut off may not know the token yet. @throws Problem UNKNOWN_TOKEN */
+  /**
+   * Finds the token, and refreshes the topology if needed: a member that was cut off may not know it yet.
+   * @throws Problem UNKNOWN_TOKEN
+   */
   const known = async (context: Context<{ Bindings: HttpBindings }>): Promise<AccessEntry> => {
     const asked = context.req.param('id') ?? '';
     // A client may send the whole token in place of its id.

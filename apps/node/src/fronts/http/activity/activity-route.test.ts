@@ -108,7 +108,7 @@ it('GET /v1/cluster/history reports the requests of all members, or of one', asy
     historySchema.parse(JSON.parse((await ask('GET', `/v1/cluster/history?span=5m${query}`, holder)).body.toString()));
   for (const port of cluster.ports) await ask('PUT', '/v1/keyspaces/default/keys/past', { body: 'v', port });
   const writesIn = ({ samples }: HistoryView) => samples.reduce((sum, { writesPerSecond }) => sum + writesPerSecond, 0);
-  // The writes appear when their period has ended.
+  // The writes appear in the history only after their measuring period has ended.
   const check = async () => {
     const all = await history();
     expect(all).toMatchObject({ stepMs: 5000, missing: [] });

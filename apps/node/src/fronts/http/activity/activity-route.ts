@@ -49,7 +49,7 @@ export function addActivityRoute(
       context.header('cache-control', 'no-store');
       if (!wantsSamples) return context.json(trafficIn(collected));
       const caller = callerOf(incoming);
-      // The right to get a key is not enough: its name may be a secret, such as the id of a session.
+      // Showing a key needs the scan permission, not only get, because the key itself may be a secret, such as a session id.
       const mayList = (keyspace: string, key: Uint8Array): boolean =>
         caller === undefined || access.allows(caller, { verbs: ['scan'], keyspace, key });
       return context.json({ ...trafficIn(collected), ...viewSamples(samplesIn(collected), mayList) });

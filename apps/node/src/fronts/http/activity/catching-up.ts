@@ -4,7 +4,7 @@ import type { CollectedMember } from '@kv/cluster-node/internal';
 
 type CatchingUp = NonNullable<MemberFigures['catchingUp']>;
 
-/** A healthy cluster stores a hint whenever a replica answers late, and delivers it well within this time. */
+/** A hint is overdue after this long. A healthy cluster stores a hint whenever a replica answers late, but delivers it much sooner. */
 const overdueMs = 5000;
 
 /** Returns the remaining backlog by node id. A node that did not report may be down, so it is left out. */

@@ -22,7 +22,7 @@ export interface MergedSamples {
   readonly slowOfHour: readonly Row<SlowRequest>[];
 }
 
-/** Leaves out the samples of dropped keyspaces: rights name a keyspace, so nobody could be allowed to see them. */
+/** Merges the members' samples, except those of dropped keyspaces: permissions name a keyspace, so no caller could see those samples. */
 export function mergeSamples(collected: CollectedActivity): MergedSamples {
   return {
     keys: hotKeys(collected),
@@ -82,7 +82,7 @@ function ofMinute({ samples, latency }: ActivityReport): readonly Slow[] {
   return samples?.slow.map((sample, index) => ({ sample, causes: latency?.causes[index] })) ?? [];
 }
 
-/** A member whose program does not measure its process reports no `latency`, and so only the last minute. */
+/** Returns the slow requests of the last hour, or only of the last minute if the member's report has no `latency`. */
 function ofHour(report: ActivityReport): readonly Slow[] {
   return report.latency?.slowOfHour ?? ofMinute(report);
 }
@@ -135,7 +135,7 @@ function highest<Item>(items: Item[], measure: (item: Item) => number): Item[] {
 
 export function shownKey({ key, truncated }: Omit<SampledKey, 'keyspaceId'>): ShownKey {
   if (!truncated) return keyForm(key, undefined);
-  // The cut may have split a character of up to four bytes.
+  // Truncating the key may have split a UTF-8 character of up to four bytes.
   const forms = [0, 1, 2, 3].map((dropped) => keyForm(key.subarray(0, key.length - dropped), undefined));
   return { ...(forms.find(({ encoding }) => encoding === undefined) ?? forms[0]), truncated };
 }

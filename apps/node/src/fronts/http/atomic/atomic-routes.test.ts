@@ -74,7 +74,7 @@ describe('an atomic change over HTTP', () => {
     expect(await read({ key: 'from' }, { key: 'to' })).toMatchObject([{ value: { json: -5 } }, { value: { json: 5 } }]);
   });
 
-  it('counts as a new change if the same idempotency key has other operations, but not if only their order differs', async () => {
+  it('counts as a new change if its idempotency key is reused with other operations, but not with the same operations in another order', async () => {
     const headers = { 'idempotency-key': changeIdAt(Date.now(), '8'.repeat(19)) };
     const count = (by: number) => ({ type: 'increment', key: 'orders', by });
     const note = (text: string) => ({ type: 'put', key: 'note', value: { text } });

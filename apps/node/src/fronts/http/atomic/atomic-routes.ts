@@ -76,7 +76,7 @@ async function readBody(env: HttpBindings, dependencies: KeyRoutesDependencies):
   const keyspace = keyspaceOf(path);
   const entrance = dependencies.entrance();
   const { maxValueBytes } = dependencies;
-  // A read has a body too, so it is admitted like a change. Its keys are admitted once they are known.
+  // An atomic read has a body too, so it reserves memory like a change. Its keys are admitted after the body is parsed.
   const share = await enter(env, entrance, 'atomic-change', keyspace, maxValueBytes);
   const bytes = await readAdmittedBody(incoming, entrance, share, keyspace, maxValueBytes);
   const options = {
@@ -89,7 +89,7 @@ async function readBody(env: HttpBindings, dependencies: KeyRoutesDependencies):
   return { entrance, options, bytes, share };
 }
 
-/** Joins the check and the write of each key. @throws Problem */
+/** Merges the check and the write of each key into one part. @throws Problem */
 function partsOf(operations: readonly AtomicOperation[]): NamedPart[] {
   const parts = new Map<string, NamedPart>();
   for (const operation of operations) {
@@ -115,8 +115,8 @@ function partsOf(operations: readonly AtomicOperation[]): NamedPart[] {
 }
 
 /**
- * Returns the stamp that identifies these parts under an idempotency key. A register remembers only stamps, so with the
- * key alone, other parts would get the outcome of the first request. The layout of the body does not count.
+ * Derives a stamp from the idempotency key and the parts. A register remembers only stamps, so without the parts, a different request with
+ * the same idempotency key would get the first request's outcome. The formatting and order of the body do not matter.
  */
 function boundTo(id: Version, parts: readonly AtomicPart[]): Version {
   const hash = createHash('sha256').update(id.actor);

@@ -27,7 +27,7 @@ const operation = z.discriminatedUnion('type', [
   }),
 ]);
 
-/** A key can have a check and a write. */
+/** Allows two operations per key, because each key can have a check and a write. */
 export const atomicChangeSchema = z.strictObject({
   operations: z
     .array(operation)

@@ -1,4 +1,4 @@
-/** The requests that `kv backup` sends to the nodes, in this order. */
+/** The routes that `kv backup` calls on the nodes, in the order of the calls. */
 import { Readable } from 'node:stream';
 import type { HttpBindings } from '@hono/node-server';
 import type { ClusterNode } from '@kv/cluster-node';
@@ -59,7 +59,7 @@ const verifyRequestSchema = z.strictObject({
     .optional()
     .meta({ description: 'Lowers the read rate, which is 256 MiB per second by default.' }),
 });
-/** Enough for the names of 400,000 files. */
+/** The size limit of a verify request, which is enough for the names of 400,000 files. */
 const maxVerifyRequestBytes = 8 * 1024 * 1024;
 
 const verificationSchema = z.object({
@@ -242,7 +242,10 @@ export function addBackupRoutes(
   });
 }
 
-/** @param meaning begins the error message @throws Problem INVALID_PARAMETER */
+/**
+ * @param meaning the first words of the error message
+ * @throws Problem INVALID_PARAMETER
+ */
 export function wholeNumberOf(text: string, meaning: string): number {
   if (/^\d+$/.test(text) && Number.isSafeInteger(Number(text))) return Number(text);
   throw new Problem('INVALID_PARAMETER', `${meaning}, got ${JSON.stringify(text)}`);

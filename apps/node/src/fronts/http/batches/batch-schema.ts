@@ -64,7 +64,7 @@ export const batchSchema = z.strictObject({ operations: z.array(operation).min(1
 
 export type BatchOperation = z.output<typeof operation>;
 
-/** These values are stored exactly as written, so they are read as text. */
+/** The path of the JSON values in a body. They are stored exactly as written, so they are read as text. */
 const jsonValues = ['operations', eachItem, 'value', 'json'] as const;
 
 /** Parses a body that may have a list of `operations` with values. @throws Problem MALFORMED_BODY */

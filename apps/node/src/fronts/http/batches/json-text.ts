@@ -3,7 +3,7 @@
  * `1.10` becomes `1.1`, and `1e400` becomes `null`.
  */
 
-/** In a path: each item of a list. */
+/** A path segment that matches every item of an array. */
 export const eachItem: unique symbol = Symbol('each item');
 
 export type JsonPath = readonly (string | typeof eachItem)[];
@@ -32,7 +32,7 @@ class Quoting {
     return [...this.#pieces, this.#text.slice(this.#copied)].join('');
   }
 
-  /** Passes over one value. The recursion is only as deep as the path, however deep the value is. */
+  /** Advances past one value. The recursion is only as deep as the path, however deep the value is. */
   #value(path: JsonPath): void {
     this.#skip(blank);
     const [step, ...rest] = path;

@@ -43,7 +43,7 @@ describe('the status routes of a node', () => {
     expect(status.keyspaces).toMatchObject([{ id: 1, name: 'default', replicas: 3, mode: 'eventual', since: 1 }]);
   });
 
-  it('GET / is one screen of text with its cluster, its members and links', async () => {
+  it('GET / returns a short text page with the cluster, its members and links', async () => {
     const { headers, body } = await get('/');
     const lines = body.toString().split('\n');
     expect(headers['content-type']).toMatch(/^text\/plain/);

@@ -10,9 +10,9 @@ import { type Protection, statusSchema, viewStatus } from './status-schema.ts';
 export interface ClusterRoutesDependencies {
   /** Undefined until the member is open. */
   readonly status: () => NodeStatus | undefined;
-  /** See `Availability.whyAvoid`. Default: no reason. */
+  /** Returns the reason why load balancers should avoid this node. See `Availability.whyAvoid`. Default: no reason. */
   readonly whyAvoid?: (keyspace: string | undefined) => string | undefined;
-  /** Default: neither `--insecure` nor a certificate. */
+  /** Returns how the node is protected. Default: neither `--insecure` nor a certificate. */
   readonly protection?: () => Protection;
   /** True if the node still serves but is about to stop, so load balancers should avoid it. Default: false. */
   readonly isDraining?: () => boolean;

@@ -1,4 +1,4 @@
-/** `PUT /v1/cluster/data-centres/{name}`: running members get a data centre, or another name for it. */
+/** `PUT /v1/cluster/data-centres/{name}`: assigns running members to a data centre, or renames their data centre. */
 import type { HttpBindings } from '@hono/node-server';
 import type { ClusterNode, TopologyChangeResult } from '@kv/cluster-node';
 import { caseWarnings } from '@kv/cluster-node/internal';

@@ -14,7 +14,7 @@ const ask = (path: string, method = 'GET') => send({ port: cluster.ports[0] ?? 0
 const json = async (path: string, method?: string): Promise<unknown> =>
   JSON.parse((await ask(path, method)).body.toString());
 
-it('POST /v1/cluster/scrub verifies the files, and the metrics show the pass', async () => {
+it('POST /v1/cluster/scrub verifies the files, and the metrics count the scrub', async () => {
   expect(scrubSchema.parse(await json('/v1/cluster/scrub', 'POST')).bytesLeft).toBeGreaterThan(0);
   await vi.waitFor(async () => expect(await json('/v1/cluster/scrub')).not.toHaveProperty('bytesLeft'));
   const metrics = (await ask('/metrics')).body.toString();

@@ -1,4 +1,4 @@
-/** `POST` and `GET /v1/cluster/scrub`: this node verifies its files now. `GET /v1/cluster/room`: the room on all disks. */
+/** `POST` and `GET /v1/cluster/scrub`: this node verifies its files now. `GET /v1/cluster/room`: the spare space on all disks. */
 import type { HttpBindings } from '@hono/node-server';
 import type { ClusterNode } from '@kv/cluster-node';
 import type { Hono } from 'hono';

@@ -15,7 +15,7 @@ const json = async (path: string, method?: string): Promise<unknown> =>
   JSON.parse((await ask(path, method)).body.toString());
 const metrics = async (): Promise<string> => (await ask('/metrics')).body.toString();
 
-it('POST /v1/cluster/erasure begins a pass, and the status and the metrics show its time', async () => {
+it('POST /v1/cluster/erasure starts an erasure pass, and the status and the metrics show its time', async () => {
   expect(await metrics()).not.toMatch(/^kv_erased_up_to_timestamp_seconds /m);
   const { requestId } = erasureRequestSchema.parse(await json('/v1/cluster/erasure', 'POST'));
   const erasure = async () => erasureSchema.parse(await json('/v1/cluster/erasure'));

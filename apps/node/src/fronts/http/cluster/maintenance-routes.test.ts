@@ -34,7 +34,7 @@ it.each([{}, { forMs: 0 }, { forMs: '2h' }, { forMs: 8 * 86_400_000 }])(
   },
 );
 
-it('keeps healing off after a --heal-after without a unit, and says so in the status', async () => {
+it('a node keeps healing off if --heal-after has no unit, and reports the reason in its status', async () => {
   const alone = await TestCluster.start({ nodes: 1, healAfter: { whyOff: 'it lacks a unit' } });
   onTestFinished(() => alone.close());
   const status: unknown = await (await fetch(`http://127.0.0.1:${alone.ports[0]}/v1/cluster/status`)).json();

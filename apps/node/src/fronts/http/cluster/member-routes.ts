@@ -199,7 +199,10 @@ export function addMemberRoutes(app: Hono<{ Bindings: HttpBindings }>, { member 
     });
   });
 
-  /** Changes a present member. A dry run changes nothing. @returns the plan of a dry run, else undefined */
+  /**
+   * Changes an existing member. A dry run changes nothing.
+   * @returns the plan of a dry run, else undefined
+   */
   const change = async (
     incoming: IncomingMessage,
     read: (parameters: Parameters<typeof booleanOf>[0]) => Promise<Extract<MemberChange, { kind: 'leave' | 'weigh' }>>,

@@ -19,7 +19,7 @@ const newcomer = 'members/99999999-9999-4999-8999-999999999999';
 const join = { method: 'PUT', body: '{"address":"127.0.0.1:1"}' };
 
 describe('the rebalance plan', () => {
-  it('is empty while no node joins or leaves, and cannot be paused, resumed or called off', async () => {
+  it('is empty while no node joins or leaves, and then cannot be paused, resumed or cancelled', async () => {
     const plan = planSchema.parse(await json('plan'));
     expect(plan).toMatchObject({ state: 'still', copies: { left: 0, moved: 0, ideal: 0 }, waitingFor: [] });
     expect(plan.members.map(({ name }) => name)).toEqual(['node-1', 'node-2', 'node-3']);

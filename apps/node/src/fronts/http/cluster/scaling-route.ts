@@ -110,7 +110,7 @@ export interface ScalingRouteDependencies extends ActivityRouteDependencies {
   readonly status: () => NodeStatus | undefined;
 }
 
-/** The name of a key may be a secret, so the status leaves it out. */
+/** Removes the hot spot from the status, because the name of a key may be a secret. */
 export function withoutHotSpot({ hotSpot: _, ...scaling }: NodeStatus['scaling']): z.input<typeof scalingSchema> {
   return scaling;
 }

@@ -41,7 +41,7 @@ describe('/ui', () => {
     expect(nonces.size).toBe(2);
   });
 
-  it('puts the origin of the starter into the page and into connect-src', async () => {
+  it('puts the origin of the "Try it" starter into the page and into connect-src', async () => {
     const answer = await appWith({ starter: 'http://127.0.0.1:4000' }).request('/ui/');
     expect(await answer.text()).toContain('content="http://127.0.0.1:4000"');
     expect(answer.headers.get('content-security-policy')).toContain("connect-src 'self' http://127.0.0.1:4000;");

@@ -37,7 +37,10 @@ export function serveDashboard({ starter, findFolder = findDashboard }: Dashboar
   };
 }
 
-/** Scripts need the nonce. `'self'` would allow every stored value, because values have URLs of this origin. */
+/**
+ * Returns the page with a policy that allows only scripts with its nonce. `'self'` would let any stored value run as a script, because
+ * values have URLs of this origin.
+ */
 function page({ bytes, contentType }: DashboardFile, starter = ''): Response {
   const nonce = randomBytes(16).toString('base64');
   const policy = [

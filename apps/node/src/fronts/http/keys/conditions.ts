@@ -43,7 +43,7 @@ export function readCondition({ headers }: IncomingMessage): ChangeCondition {
   return { type: 'test', holds: (current) => holds(current && etag(current)) };
 }
 
-/** For a write to an eventual keyspace. @throws Problem NOT_SUPPORTED if the request has a condition */
+/** Rejects conditions, which a write to an eventual keyspace cannot have. @throws Problem NOT_SUPPORTED */
 export function refuseCondition({ headers }: IncomingMessage, keyspace: string): void {
   const name = ['if-match', 'if-none-match'].find((header) => headers[header] !== undefined);
   if (name === undefined) return;
@@ -51,7 +51,7 @@ export function refuseCondition({ headers }: IncomingMessage, keyspace: string):
   throw new Problem('NOT_SUPPORTED', `the header ${name} is not supported here: ${why}`);
 }
 
-/** For a resource without an `ETag`, such as a keyspace. @throws Problem CONDITION_FAILED if `If-Match` names a tag */
+/** Checks `If-Match` for a resource without an `ETag`, such as a keyspace. @throws Problem CONDITION_FAILED if it names a tag */
 export function refuseTags({ headers }: IncomingMessage): void {
   const text = headers['if-match'];
   if (text === undefined || text.trim() === '*') return;
@@ -64,7 +64,7 @@ export function refuseTags({ headers }: IncomingMessage): void {
 function matchTest({ 'if-match': text }: IncomingHttpHeaders): Test | undefined {
   if (text === undefined) return undefined;
   const tags = readTags(text) ?? refuse('If-Match', text);
-  // The strong comparison: a weak tag matches nothing.
+  // `If-Match` uses strong comparison, so a weak tag matches nothing.
   return (current) => current !== undefined && (tags === '*' || tags.includes(current));
 }
 
@@ -87,7 +87,7 @@ function readTags(text: string): Tags | undefined {
 
 const tag = /(?:W\/)?"[^"]*"/g;
 
-/** Returns the version if the header has exactly one tag and that is a version. This is the cheapest condition. */
+/** Returns the version if the header has exactly one tag and the tag is a version. Such a condition is the cheapest to check. */
 function onlyVersion(text: string | undefined): Version | undefined {
   const only = /^\s*"([^",]*)"\s*$/.exec(text ?? '')?.[1];
   try {

@@ -131,7 +131,7 @@ describe('a write', () => {
     throw new Error('nothing was refused');
   });
 
-  it("is answered with 507 when the coordinator's own disk is too full to stamp it", async () => {
+  it("is answered with 507 when the coordinator's own disk is too full to issue a version", async () => {
     const response = await askFor('DELETE', (_request, _done, refused) => {
       setImmediate(() => refused(new RequestError('DISK_FULL', 'nothing was written')));
     });

@@ -23,7 +23,7 @@ it.each([
 it.each([
   [1, 'the change waited for its turn behind other changes of the key: the deadline passed'],
   [0, "needed 1 of the key's owners to agree, got 0"],
-])('changeHeaders blames the owners for a failure only if too few have answered (%i)', (got, message) => {
+])('changeHeaders blames the owners for a failure only if too few owners have answered (%i)', (got, message) => {
   const failure = { outcome: 'unavailable', reason: 'deadline', receipt: { ...receipt, got } } as const;
   expect(() => changeHeaders(failure, 'put', (id) => id)).toThrow(message);
 });

@@ -98,7 +98,7 @@ function valueHeaders(result: FoundResult, nameOf: NameOf): Record<string, strin
     'content-type': contentType,
     etag: etag(version),
     'cache-control': 'no-cache',
-    // A browser that is pointed at a stored page must not run it as if this node had written it.
+    // A browser that opens a stored HTML page must not run its scripts with this node's origin.
     'x-content-type-options': 'nosniff',
     'content-security-policy': 'sandbox',
   };

@@ -21,9 +21,9 @@ export interface KeyRequest extends RequestOptions {
   tenant: RequestOptions['tenant'];
   /** Set when the body has been read. */
   arrivedAt: RequestOptions['arrivedAt'];
-  /** Undefined in a write, and for the keyspace's default. */
+  /** The read quorum. Undefined in a write, and if the keyspace's default applies. */
   readonly r: number | undefined;
-  /** Undefined in a read, and for the keyspace's default. */
+  /** The write quorum. Undefined in a read, and if the keyspace's default applies. */
   readonly w: number | undefined;
   /** The causal context of a write, from the header `KV-Context`. */
   readonly context: Uint8Array | undefined;
@@ -54,11 +54,11 @@ export interface IncrementRequest extends RequestOptions {
   readonly by: number;
   readonly min: number | undefined;
   readonly max: number | undefined;
-  /** Applies only if the increment creates the counter. */
+  /** The time to live, which applies only if the increment creates the counter. */
   readonly ttlMs: number | undefined;
 }
 
-/** The path of an increment ends with this, after the key. */
+/** The suffix that follows the key in the path of an increment. */
 const incrementStep = '/increment';
 
 /** @throws Problem */
@@ -130,7 +130,7 @@ function readTarget(
   return { request, parameters };
 }
 
-/** The member checks that the context belongs to this key. */
+/** Parses the header `KV-Context`. The member later checks that the context belongs to this key. */
 function contextOf({ headers }: IncomingMessage): Uint8Array | undefined {
   const text = headers['kv-context'];
   return text === undefined ? undefined : readContext(typeof text === 'string' ? text : '');
@@ -146,7 +146,7 @@ export function readContext(text: string): Uint8Array {
   );
 }
 
-/** The parameter `ttl`. @throws Problem INVALID_TTL */
+/** Parses the parameter `ttl`. @throws Problem INVALID_TTL */
 function ttlOf(parameters: ReadonlyMap<string, string>): number | undefined {
   const text = parameters.get('ttl');
   return text === undefined ? undefined : parseTtl(text);

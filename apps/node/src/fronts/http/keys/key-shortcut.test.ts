@@ -55,7 +55,7 @@ it.each([
   [false, 'GET', keys, { host: 'localhost' }],
   [false, 'HEAD', `${keys}/a`, { host: 'localhost' }],
   [false, 'POST', `${keys}/a/increment`, { host: 'localhost' }],
-])('keyShortcut handles the request (%s): %s %s %j', (isTaken, method, url, headers) => {
+])('keyShortcut decides whether to handle a request (%s): %s %s %j', (isTaken, method, url, headers) => {
   const wait = (): Promise<Answer> => new Promise(() => undefined);
   const handlers = { GET: wait, PUT: wait, DELETE: wait };
   const shortcut = keyShortcut({ handlers, access: undefined, problemOf: () => expect.unreachable() });

@@ -48,8 +48,8 @@ export function keyShortcut({ handlers, access, problemOf, mayRead }: KeyShortcu
 }
 
 /**
- * Returns a function that waits until the event loop has read all sockets. Then the requests of this turn take each step together: all are
- * parsed, all are looked up, all are sent. So each piece of code runs many times while it is in the caches of the processor.
+ * Returns a function that waits until the event loop has read all sockets. The requests of one turn then pass through parsing, lookup and
+ * sending as a group, so the code of each step runs many times while it is in the CPU cache.
  */
 function sharedImmediate(): () => Promise<void> {
   let next: Promise<void> | undefined;

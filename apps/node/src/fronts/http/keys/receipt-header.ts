@@ -13,7 +13,7 @@ export function receiptHeader({ mode, epoch, needed, got, replicas, repairs }: R
   );
 }
 
-/** Returns the members that add a receipt to a problem. `receipt` has the same content as the header. */
+/** Returns the JSON fields that add a receipt to a problem. `receipt` has the same content as the header. */
 export function receiptMembers(receipt: Receipt, nameOf: NameOf): Record<string, unknown> {
   return { needed: receipt.needed, got: receipt.got, receipt: JSON.parse(receiptHeader(receipt, nameOf)) };
 }

@@ -23,7 +23,8 @@ export async function writeKey(
     return writtenHeaders(written, write.to.type, nameOf);
   } catch (error) {
     if (!hasCode(error, 'INVALID_CONTEXT') || write.request.context !== undefined) throw error;
-    // A key with siblings that was never written has no context. Its delete has nothing to do.
+    // A delete in a keyspace with siblings needs a context, but a key that was never written has no context. So the delete succeeds if the
+    // key is absent.
     const { keyspace, key, level, timeoutMs, traceparent, tenant } = write.request;
     const read = await new Promise<GetResult>((resolve, reject) =>
       entrance.get(caller, { keyspace, key, level, timeoutMs, traceparent, tenant }, resolve, reject),

@@ -36,7 +36,7 @@ describe('keyspaces over HTTP', () => {
     return { status: answer.status, outcome: answer.headers['kv-outcome'], json };
   }
 
-  it('are made, listed, used at another node, altered and dropped', async () => {
+  it('can be created, listed, used through another node, altered and dropped', async () => {
     const made = await ask('PUT', '/v1/keyspaces/orders', { replicas: 2, readLevel: 'all', ttlMs: 60_000 });
     expect(made).toMatchObject({ status: 201, json: { name: 'orders', replicas: 2, readLevel: 'all', ttlMs: 60_000 } });
     const since = made.json.since ?? 0;

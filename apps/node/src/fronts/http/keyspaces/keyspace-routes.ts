@@ -102,7 +102,7 @@ async function changed(
 ): Promise<Changed> {
   const entrance = dependencies.entrance();
   refuseTags(incoming);
-  // With an id, a retry does not repeat the change. Without one, the member does not retry.
+  // An id makes retries safe. Without an id, the member does not retry the change.
   const request = { id: idempotencyKey(incoming), change, spreads, timeoutMs };
   const result = await new Promise<TopologyChangeResult>((resolve) =>
     entrance.changeKeyspace(dependencies.callerOf(incoming), request, resolve),

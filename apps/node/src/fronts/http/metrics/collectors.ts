@@ -29,7 +29,7 @@ export function addReasonMetric(
 export interface MeasuredGate {
   readonly expiresAt: Date;
   readonly expiries: Pick<ExpiryWatch, 'credentials'>;
-  /** By reason. */
+  /** The number of refusals for each reason. */
   readonly refusals: ReadonlyMap<string, number>;
 }
 
@@ -131,7 +131,7 @@ const keyspaceMetrics = [
   ['bytes', 'Bytes of the keys and values that requests read or wrote, uncompressed.'],
 ] as const;
 
-/** The name of a keyspace has no character that a label must escape. */
+/** Formats the metrics of each keyspace. Labels need no escaping, because keyspace names have no special characters. */
 export function describeKeyspaces(totals: readonly KeyspaceTotals[]): string {
   const lines = keyspaceMetrics.flatMap(([field, help]) => {
     const name = `kv_keyspace_${field}_total`;

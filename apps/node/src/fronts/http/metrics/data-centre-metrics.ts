@@ -1,8 +1,8 @@
-/** The metrics about each data centre. A cluster with fewer than two has no samples of them. */
+/** The metrics for each data centre. They have no samples if the cluster has fewer than two data centres. */
 import type { DataCentreStatus, NodeStatus } from '@kv/cluster-node';
 import { Gauge, type Registry } from 'prom-client';
 
-/** An undefined value gives no sample. */
+/** Defines one gauge. If `valueOf` returns undefined, the gauge has no sample for that data centre. */
 type Measure = readonly [name: string, help: string, valueOf: (centre: DataCentreStatus) => number | undefined];
 
 const measures: readonly Measure[] = [

@@ -12,7 +12,7 @@ const document = read('docs/reference/metrics.md');
 const own = /^kv_/;
 
 let cluster: TestCluster;
-/** The metrics of a node after every event that has a metric. */
+/** The metrics text for a made-up status in which every measured event has occurred. */
 let exported: string;
 
 beforeAll(async () => {
@@ -134,7 +134,7 @@ describe('the alerts', () => {
   const { groups } = parse(read('deploy/prometheus/rules.yaml')) as { groups: { rules: Rule[] }[] };
   const rules = groups.flatMap((group) => group.rules);
 
-  it('each link to a runbook section that exists', () => {
+  it('each have a link to a runbook section that exists', () => {
     const headings = (path: string): string[] =>
       [...read(path).matchAll(/^#+ (.*)$/gm)].map(([, heading = '']) =>
         heading

@@ -29,7 +29,7 @@ interface MetricName {
   readonly outcome?: string;
 }
 
-/** Dropped hints are reported for each owner, see {@link NodeStatus.hints}. */
+/** Omits `hintsDropped`, because dropped hints are reported for each owner, see {@link NodeStatus.hints}. */
 const counterMetrics = entriesOf(countedBy).flatMap(([field, [name, help, outcome]]) =>
   field === 'hintsDropped' ? [] : [{ field, name, help, ...(outcome !== undefined && { outcome }) }],
 );

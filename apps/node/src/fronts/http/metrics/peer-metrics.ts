@@ -7,7 +7,7 @@ import { countedBy } from '@kv/cluster-node/internal';
 import { Counter, Gauge, type Registry } from 'prom-client';
 
 const maxNamed = 8;
-/** The label of the owners that are not named. No member can have this name. */
+/** The label for all owners that get no label of their own. No member can have this name. */
 const others = '(others)';
 
 type SetMetrics = (status: NodeStatus) => void;
@@ -36,9 +36,9 @@ export function addHintMetrics(registry: Registry): SetMetrics {
   const bytes = new Gauge(options('kv_hints_bytes', 'Uncompressed bytes of the hints kept here.'));
   const oldest = new Gauge(options('kv_hints_oldest_seconds', 'Age of the oldest hint kept here.'));
   const dropped = new Counter(options('kv_hints_dropped_total', countedBy.hintsDropped[1]));
-  // A counter must never fall, so dropped hints keep their first label. Only the first owners with dropped hints get their own.
+  // A counter must never fall, so each owner's dropped hints keep their first label. Only the first few owners get a label of their own.
   const drops = new Map<string, { readonly isNamed: boolean; readonly count: number }>();
-  /** The dropped hints of owners under `(others)` that the status no longer lists. */
+  /** The number of dropped hints that were counted under `(others)` for owners that the status no longer lists. */
   let ofForgotten = 0;
   return (status) => {
     for (const metric of [queued, bytes, oldest, dropped]) metric.reset();
@@ -64,7 +64,7 @@ export function addHintMetrics(registry: Registry): SetMetrics {
   };
 }
 
-/** The id stands in for the name of a member that has left. */
+/** Returns the member's name, or its id if the member has left. */
 export function nameOf({ members }: NodeStatus, id: string): string {
   return members.find((member) => member.id === id)?.name ?? id;
 }

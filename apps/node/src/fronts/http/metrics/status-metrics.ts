@@ -4,7 +4,7 @@ import { Gauge, type Registry } from 'prom-client';
 
 const problems: readonly HealthProblem[] = ['cannot-sync', 'cannot-read', 'no-room', 'no-majority', 'damaged'];
 
-/** The member's own health, and how many more node failures the cluster can survive. */
+/** Adds the gauges for the member's own health, and for how many more node failures the cluster can survive. */
 export function addHealthMetrics(registry: Registry): (status: NodeStatus) => void {
   const registers = [registry];
   const unhealthy = new Gauge({
@@ -29,7 +29,7 @@ export function addHealthMetrics(registry: Registry): (status: NodeStatus) => vo
   };
 }
 
-/** The data folders on this node that belonged to members which healing removed. */
+/** Adds the gauges for the data folders on this node that belonged to members which healing removed. */
 export function addHandBackMetrics(registry: Registry): (status: NodeStatus) => void {
   const registers = [registry];
   const folders = new Gauge({
@@ -87,7 +87,7 @@ export function addSizeMetrics(registry: Registry): (status: NodeStatus) => void
   };
 }
 
-/** The admission of requests, and overload. */
+/** Adds the gauges for request admission and overload. */
 export function addWorkMetrics(registry: Registry): (status: NodeStatus) => void {
   const gauge = (name: string, help: string): Gauge => new Gauge({ name, help, registers: [registry] });
   const overloaded = gauge('kv_overloaded', '1 while this node lacks CPU time.');

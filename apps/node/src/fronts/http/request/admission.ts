@@ -29,7 +29,7 @@ export type Sender = Omit<ClientCall, 'answer' | 'refuse'>;
 
 const clients = new WeakMap<Socket, { readonly owner: string | undefined; readonly client: ClientBudget }>();
 
-/** Resolves once the member knows the keyspace, or the voters have said that there is none. @throws RequestError TOO_FEW_VOTERS */
+/** Resolves once the member knows the keyspace, or the voters have said that it does not exist. @throws RequestError TOO_FEW_VOTERS */
 export async function learnKeyspace(entrance: Entrance, keyspace: string): Promise<void> {
   if (entrance.knows(keyspace)) return;
   const refusal = await new Promise<RequestError | undefined>((resolve) => entrance.refresh(keyspace, resolve));
@@ -106,7 +106,7 @@ function clientOf(incoming: IncomingMessage, admission: Admission): ClientBudget
   const { socket } = incoming;
   const caller = callerIn(incoming);
   const known = clients.get(socket);
-  // Without a caller the owner follows from the address, which stays the same and is costly to classify.
+  // Reuse the cached budget of an unauthenticated connection: it depends only on the address, which is fixed and costly to classify.
   if (known !== undefined && caller === undefined) return known.client;
   const owner = budgetOwnerOf(caller, socket.remoteAddress);
   if (known !== undefined && known.owner === owner) return known.client;

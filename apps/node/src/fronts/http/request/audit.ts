@@ -1,4 +1,4 @@
-/** Logs each request that asks for a change of the cluster, also if it is refused. A new route is logged unless it is listed here. */
+/** Logs each request to change the cluster, even a refused one. A new route is logged unless this file exempts it. */
 import type { IncomingMessage } from 'node:http';
 import type { HttpBindings } from '@hono/node-server';
 import type { Log } from '@kv/cluster-node';
@@ -8,11 +8,11 @@ import { matchedRoutes } from 'hono/route';
 import { idOfToken } from '../../../security/tokens.ts';
 import { callerIn, isReading } from './authentication.ts';
 
-/** These change only keys. */
+/** These paths change only keys, so they are not audited. */
 const dataPaths = /^\/v1\/keyspaces\/[^/]*\/(keys|batch|atomic)\b/;
-/** `kv backup --follow` deletes copied log segments and reports its progress every few seconds. */
+/** These paths are not audited, because `kv backup --follow` calls them every few seconds to delete segments and report progress. */
 const followerPaths = /^\/v1\/backups\/[^/]+\/(log\/|stored$)/;
-/** Only these paths are logged without a matching route. Any other may be a mistyped path that contains a key. */
+/** A request that matches no route is logged only under these paths. Any other path may be mistyped and contain a key. */
 const pathsWithoutKeys = /^\/v1\/(cluster|access|backups)\b/;
 
 const details = new WeakMap<IncomingMessage, object>();
@@ -33,7 +33,7 @@ export function auditChanges(log: Pick<Log, 'info'>): MiddlewareHandler<{ Bindin
     if (!isAudited(method, path)) return next();
     if (!pathsWithoutKeys.test(path) && !matchedRoutes(context).some((route) => route.method === method)) return next();
     const { incoming } = context.env;
-    // A socket forgets the address when it closes.
+    // Read the address now, because a closed socket no longer has it.
     const { remoteAddress: address } = incoming.socket;
     await next();
     const { status } = context.res;

@@ -30,8 +30,8 @@ export function requireAuthentication(access: HttpAccess): MiddlewareHandler<{ B
 }
 
 /**
- * Finds the caller of a request, and remembers it for {@link callerIn}. @throws Problem, RequestError if it lacks the
- * power
+ * Finds the caller of a request, and remembers it for {@link callerIn}.
+ * @throws Problem if authentication fails, RequestError if the caller's token lacks the permission `power`
  */
 export function authenticate(incoming: IncomingMessage, { callerOf, control }: HttpAccess, power: Power): Caller {
   const caller = callerOf(incoming);
@@ -45,7 +45,7 @@ export function callerIn(incoming: IncomingMessage): Caller | undefined {
   return callers.get(incoming);
 }
 
-/** Like {@link callerIn}, for a node that authenticates. It throws if a request has skipped that step, so the request gains no rights. */
+/** Like {@link callerIn}, but throws if the request has skipped authentication, so that such a request gains no rights. */
 export function authenticatedCaller(incoming: IncomingMessage): Caller {
   const caller = callers.get(incoming);
   if (caller === undefined) throw new Error('a request was served before it was authenticated');

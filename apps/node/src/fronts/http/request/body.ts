@@ -66,9 +66,7 @@ export function isDeclaredTooLarge(incoming: IncomingMessage, maxBytes: number):
   return Number(incoming.headers['content-length'] ?? 0) > maxBytes;
 }
 
-/**
- * Discards the rest of a request that has been answered. Closes the connection if that takes too long or is too much.
- */
+/** Discards the rest of an answered request's body. Closes the connection if the rest is too slow or too large. */
 export function discardRest(incoming: IncomingMessage): void {
   if (incoming.complete || incoming.destroyed) return;
   const cut = (): void => void incoming.socket.destroy();

@@ -7,13 +7,13 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 
 const waiting = new WeakMap<IncomingMessage, ServerResponse>();
 
-/** Defers the `100` until {@link askForBody}. */
+/** Defers the `100 Continue` until {@link askForBody} is called. */
 export function holdBack(incoming: IncomingMessage, outgoing: ServerResponse): void {
   if (hasBody(incoming)) waiting.set(incoming, outgoing);
   else outgoing.writeContinue();
 }
 
-/** Sends the deferred `100`, if there is one. */
+/** Sends the deferred `100 Continue`, if there is one. */
 export function askForBody(incoming: IncomingMessage): void {
   waiting.get(incoming)?.writeContinue();
   waiting.delete(incoming);

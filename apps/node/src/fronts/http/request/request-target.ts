@@ -5,7 +5,7 @@
 import { Problem } from '../../../base/problem-details.ts';
 
 export interface RequestTarget {
-  /** Still percent-encoded. */
+  /** The path, still percent-encoded. */
   readonly path: string;
   readonly parameters: ReadonlyMap<string, string>;
   /** The raw query string. */

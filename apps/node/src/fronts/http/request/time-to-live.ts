@@ -1,4 +1,4 @@
-/** Reads a time to live, and refuses the forms that callers give by mistake. The wire and Redis commands have their own rules. */
+/** Parses a time to live in an HTTP request, and refuses common mistakes. Frames and Redis commands have their own rules. */
 import { lacksUnit, parseDuration } from '../../../base/duration.ts';
 import { Problem } from '../../../base/problem-details.ts';
 import { quote } from './parameters.ts';
@@ -17,13 +17,13 @@ export function parseTtl(text: string, name = 'ttl'): number {
     const remedy = `write ${text}s for seconds, or ${text}ms for milliseconds`;
     throw new Problem('INVALID_TTL', `${name} must have a unit, got ${text}: ${remedy}`);
   }
-  // Clocks count in seconds or milliseconds, so a number with a larger unit is meant as a duration.
+  // Only seconds and milliseconds can be a timestamp passed by mistake. A number with a larger unit is meant as a duration.
   if (text.endsWith('s')) refuseDate(name, ms);
   return ms;
 }
 
 /**
- * Refuses a duration that is a date from 2023 to 2065. Whole years pass.
+ * Refuses a duration that looks like a Unix timestamp from 2023 to 2065, unless it is a whole number of years.
  * @throws Problem INVALID_TTL
  */
 export function refuseDate(name: string, ms: number): void {

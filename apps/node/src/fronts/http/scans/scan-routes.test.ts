@@ -149,7 +149,7 @@ describe('a scan over HTTP', () => {
     expect(found.map(({ value: form }) => (form as { text: string }).text)).toEqual(Array(8).fill(value));
   });
 
-  it('is answered by HEAD too', async () => {
+  it('also answers a HEAD request', async () => {
     const head = await to(0, '?limit=1', { method: 'HEAD' });
     expect([head.status, head.body.length]).toEqual([200, 0]);
   });

@@ -19,8 +19,8 @@ export interface EventBatch {
 }
 
 /**
- * A batch up to this size is always sent, so that a full budget ends no quiet stream. A larger batch needs this much
- * room. So only one large batch can exceed the budget, and none is too large to be ever sent.
+ * A batch up to this size is always sent, so a full budget never ends a quiet stream. A larger batch needs only this much free budget. So
+ * at most one large batch exceeds the budget, and no batch is too large to be sent.
  */
 const smallBatchBytes = 16 * 1024;
 
@@ -29,7 +29,7 @@ const headers = {
   'cache-control': 'no-store',
   // Without this header nginx buffers events.
   'x-accel-buffering': 'no',
-  // A node that stops need not wait for the client to close the connection.
+  // Close the connection after the stream, so that a stopping node need not wait for the client to close it.
   connection: 'close',
 };
 
@@ -77,7 +77,7 @@ export async function eventStream(
   return new Response(new ReadableStream(source, { highWaterMark: 0 }), { headers });
 }
 
-/** A stream that has only an error. `EventSource` reconnects after it, but gives up after any status other than 200. */
+/** Returns a stream whose only event is the error. `EventSource` reconnects after that, but gives up after any status other than 200. */
 export function failedStream(problem: Problem): Response {
   return new Response(errorText(problem), { headers });
 }
@@ -86,7 +86,7 @@ function errorText({ code, message: detail }: Problem): string {
   return eventText({ data: JSON.stringify({ type: 'error', code, detail }) });
 }
 
-/** A batch without events is a comment, which keeps proxies from closing an idle stream. */
+/** Formats a batch. A batch without events becomes a comment line, which keeps proxies from closing an idle stream. */
 function batchText({ events, stalled }: EventBatch): string {
   const comment = stalled ? ': waiting for a majority of the owners\n\n' : events.length === 0 ? ':\n\n' : '';
   return events.map(eventText).join('') + comment;

@@ -78,7 +78,7 @@ it('after a rename replaces its keyspace, a watch sends the new value, although 
 });
 
 describe('GET …/changes', () => {
-  it('lists a prefix, follows it, and resumes at another node by Last-Event-ID', async () => {
+  it('lists the keys of a prefix, streams their changes, and resumes at another node with Last-Event-ID', async () => {
     expect(await codeOf('default/changes')).toEqual([409, 'CHANGES_NOT_KEPT']);
     await send('PUT', 'users', '{"changesKeptMs":60000}');
     expect(await (await fetch(url(1, 'users'))).json()).toMatchObject({ changesKeptMs: 60_000 });

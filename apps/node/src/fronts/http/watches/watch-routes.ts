@@ -104,7 +104,7 @@ function keyPolls(key: Uint8Array, encoding: Encoding, knownId: string | undefin
     reply = next;
     const [refusal] = refused;
     if (refusal !== undefined) throw new RequestError(refusal.code as RequestError['code'], refusal.message);
-    // Another keyspace may have taken the name. Its versions cannot be compared with those of the earlier one.
+    // Another keyspace may now have the same name, and versions of different keyspaces cannot be compared.
     const state = states.find((each) => keyspaceId !== lastKeyspaceId || isNews(last, each));
     if (state === undefined) return { events: [], stalled };
     const readsLocally = keyspace?.readLevel.startsWith('local') === true;
@@ -130,7 +130,7 @@ function changePolls(prefix: Uint8Array, encoding: Encoding, cursor: string | un
     let id = follower.cursorText;
     for (const state of reply.states) {
       follower.deliver(state);
-      // The position stays, but the cursor changes with an earlier deadline.
+      // The cursor keeps its position here, but its text changes if this state has an earlier deadline.
       const next = follower.cursorText;
       events.push({ id: next === id ? undefined : next, data: stateText(state, encoding) });
       id = next;
@@ -161,7 +161,7 @@ function orderOf({ version }: KeyState, { id }: TopologyKeyspace): string {
 /** True if the state is older than `knownId`. An absent key counts as older only if the known version is too recent to be purged. */
 function isBehind({ version }: KeyState, { id, conflict }: TopologyKeyspace, knownId = ''): boolean {
   const [, keyspaceId, text] = /\.(\d+)\.([0-9a-f]{16}-[0-9a-f]{32})$/.exec(knownId) ?? [];
-  // A deletion of some siblings lowers the highest version.
+  // With siblings, a lower version need not be older, because deleting some siblings lowers the highest version.
   if (text === undefined || Number(keyspaceId) !== id || conflict === 'siblings') return false;
   const known = parseVersion(text);
   return version === undefined ? Date.now() - known.ms < mayMissPurgeAfterMs : compareVersions(version, known) < 0;
