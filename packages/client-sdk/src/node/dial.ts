@@ -6,7 +6,7 @@ import type { LookupAddress } from 'node:dns';
 import { connect, type LookupFunction, type Socket, type TcpNetConnectOpts } from 'node:net';
 import { clearTimeout, setTimeout } from './real-time.ts';
 
-/** An attempt gets this head start before the next one. */
+/** The delay between the start of one attempt and the start of the next. */
 const staggerMs = 250;
 
 export interface DialOptions extends TcpNetConnectOpts {

@@ -14,7 +14,7 @@ interface ConnectionOptions extends http.ClientRequestArgs {
 /** Returns an agent that tries the addresses of a name side by side. Its `maxSockets` does not count such a dial until it has ended. */
 export function dialingAgent(isEncrypted: boolean, options: http.AgentOptions = {}): http.Agent {
   const agent = new (isEncrypted ? https : http).Agent(options);
-  // Bun 1.3 makes the connections of its requests by itself.
+  // Bun 1.3 opens the connections of its requests itself, so its agent has no `createConnection` to replace.
   if (typeof agent.createConnection !== 'function') return agent;
   const connect = agent.createConnection.bind(agent) as (options: object) => Socket;
   agent.createConnection = (target: ConnectionOptions, done?: (error: Error | null, socket: Duplex) => void) => {

@@ -130,7 +130,7 @@ describe('after a refresh', () => {
     ['10.0.0.1', 'fails', () => questions[0]?.fail('EAI_AGAIN')],
     ['ENOTFOUND', 'knows no such name', () => questions[0]?.fail('ENOTFOUND')],
     ['10.0.0.1', 'takes all the time', () => pass(1)],
-  ])('resolve gives %s as soon as slow DNS %s', async (outcome, _, end) => {
+  ])('resolve() returns %s as soon as the slow DNS lookup %s', async (outcome, _, end) => {
     await cacheOld('10.0.0.1');
     const asked = askAfterRefresh();
     await pass(1999);
@@ -144,7 +144,7 @@ describe('after a refresh', () => {
     [0, '10.0.0.9'],
     [1000, '10.0.0.1'],
   ])(
-    'that may reuse an answer for %i ms, resolve gives %s for a name that has just moved',
+    'that may reuse an answer for %i ms, resolve() returns %s for a host name whose address has just changed',
     async (reuseMs, outcome) => {
       ask();
       questions.pop()?.answer('10.0.0.1');

@@ -43,7 +43,7 @@ interface Entry {
 
 export class DnsCache {
   readonly #ports: DnsPorts;
-  /** The least recently used name comes first. */
+  /** The entries by host name. The least recently used name comes first. */
   readonly #entries = new Map<string, Entry>();
   /** Lookups that wait for a running lookup to end. */
   readonly #queue: (() => void)[] = [];

@@ -6,7 +6,7 @@ import { asciiText } from '../core/transport/tls-options.ts';
 import { atCaller } from '../core/values/errors.ts';
 import { hasToken } from '../core/values/redact.ts';
 
-/** Variables that name files. */
+/** The environment variables that name PEM files, by TLS option. */
 const files = { ca: 'KV_CA', certificate: 'KV_CLIENT_CERTIFICATE', key: 'KV_CLIENT_KEY' } as const;
 
 /**

@@ -16,7 +16,7 @@ const keepAliveMs = 15_000;
 /** How long a node may take to end its side of a connection. While a socket is open, the process does not exit. */
 const lingerMs = 1000;
 
-/** The limit for the head of the answer to the upgrade. */
+/** The size limit for the status line and headers of the upgrade response. */
 const maxHeadBytes = 16 * 1024;
 
 const framePool = new FramePool();

@@ -1,6 +1,6 @@
 /**
- * Node's own timers and monotonic clock. Tests of applications replace the global ones with fakes that stand still. The client talks to
- * real servers, so it must go on.
+ * Node's own timers and monotonic clock. Tests of applications replace the global timers with fakes that stand still. The client talks to
+ * real servers, so it needs timers that keep running.
  */
 import { performance } from 'node:perf_hooks';
 import * as timers from 'node:timers';

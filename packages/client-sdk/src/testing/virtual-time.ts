@@ -1,4 +1,4 @@
-/** Clocks and timers that move only when a test says so; between two events every promise gets its turn. */
+/** Clocks and timers that advance only when a test says so. All pending promise callbacks run between two timer events. */
 import type { Clock, Timer, Timers } from '../core/index.ts';
 
 interface Event {

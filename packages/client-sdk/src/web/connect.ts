@@ -5,7 +5,7 @@ import { atSeeds } from '../core/routing/placement.ts';
 import { parseWebTarget } from '../core/transport/target.ts';
 import { webSocketTransport } from './web-socket-transport.ts';
 
-/** A timer that fires this much too late shows that the thread was blocked. */
+/** A timer that fires more than this many milliseconds late shows that the thread was blocked. */
 const blockedMs = 20;
 
 const onePerRequest =
@@ -67,7 +67,7 @@ function clusterAt(target: ConnectTarget): Cluster {
   return new Cluster(webPorts, parseWebTarget(target), { place: atSeeds });
 }
 
-/** A new client calls this first. workerd refuses it at the top level of a module, which reveals a client that requests would share. */
+/** Returns random bytes. workerd throws at the top level of a module, so this also detects a client that several requests would share. */
 function randomBytes(count: number): Uint8Array {
   try {
     return crypto.getRandomValues(new Uint8Array(count));

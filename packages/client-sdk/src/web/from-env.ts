@@ -2,7 +2,7 @@
 import { type ConnectOptions, KvError } from '../core/index.ts';
 import { parseWebTarget } from '../core/transport/target.ts';
 
-/** Variables that name files. */
+/** The environment variables that name files. */
 const ofFiles = ['KV_CA', 'KV_CLIENT_CERTIFICATE', 'KV_CLIENT_KEY', 'KV_TOKEN_FILE'];
 
 /**

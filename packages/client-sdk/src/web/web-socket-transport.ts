@@ -40,7 +40,7 @@ class WebSocketLink implements Link {
       this.#probing?.abort();
       this.#socket?.close(1000);
     } catch {
-      // workerd throws if the socket belongs to another request. It ends with that request.
+      // workerd throws if the socket belongs to another request. The socket then closes when that request ends.
     }
   }
 

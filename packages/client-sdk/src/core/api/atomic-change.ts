@@ -33,7 +33,7 @@ export class AtomicChange<Input = unknown> {
   /** Each function returns its operation, or throws the error for its invalid arguments. */
   readonly #operations: (() => Operation)[] = [];
 
-  /** Use {@link Keyspace.atomic}. */
+  /** Programs call {@link Keyspace.atomic} instead of this constructor. */
   constructor(calls: PreparedCalls, values: SumChecks) {
     this.#calls = calls;
     this.#values = values;
@@ -41,8 +41,7 @@ export class AtomicChange<Input = unknown> {
 
   /**
    * Requires that the key has this version.
-   * @param version that of an entry or a write. `undefined` requires that the key has no value, and so does the
-   *   version of an entry without one
+   * @param version the version of an entry or a write. `undefined`, or the version of an entry without a value, requires an absent key
    */
   check(key: Key, version: string | undefined): this {
     const conditions = { ifMatch: version, ifAbsent: version === undefined };
@@ -74,7 +73,7 @@ export class AtomicChange<Input = unknown> {
     return this.#add(key, () => ({ to: { type: 'delete' } }));
   }
 
-  /** Adds to the key's number, as {@link Keyspace.increment} does. A value that is no number, or a sum out of bounds, is a conflict. */
+  /** Adds to the key's number, as {@link Keyspace.increment} does. A non-numeric value, or a sum out of bounds, causes a conflict. */
   increment(key: Key, by = 1, options: Pick<IncrementOptions, 'ttlMs' | 'min' | 'max'> = {}): this {
     return this.#add(key, () => {
       checkOptions(options, ['ttlMs', 'min', 'max']);
@@ -83,7 +82,7 @@ export class AtomicChange<Input = unknown> {
   }
 
   /**
-   * Makes the change exactly once, however often the client retries it. A second call makes it again.
+   * Applies the change exactly once, however often the client retries it. A second call of `commit` applies the change again.
    * @throws KvError `CONFLICT` with the `keys` whose checks failed, `WRITE_UNKNOWN` if the whole change may have been
    *   made, `INVALID_KEYS`, `SCHEMA` also for a sum, `NOT_SUPPORTED` in an eventual keyspace, and as `set`
    */

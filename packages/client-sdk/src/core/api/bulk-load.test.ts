@@ -91,7 +91,7 @@ it('bulkLoad reports a failed write while its stream is idle, and destroys the s
   expect([stream.destroyed, await error.late]).toEqual([true, undefined]);
 });
 
-it('bulkLoad stops at an abort while its generator is idle, writes the late pair, and closes the generator', async () => {
+it('bulkLoad stops at an abort while its generator is idle, writes the pair that arrives later, and closes the generator', async () => {
   const controller = new AbortController();
   let resume = (): void => undefined;
   let isClosed = false;
@@ -119,17 +119,20 @@ it.each([
   [['good', 1], { key: 'good', ok: true }],
   [['bad', 1], { key: 'bad', ok: false, error: { code: 'VALUE_TOO_LARGE' } }],
   ['no pair', { key: undefined, ok: false, error: { code: 'INVALID_KEYS' } }],
-])('after a failed write, bulkLoad reports the late item %j, and leaves the next in the stream', async (item, late) => {
-  const stream = quietStream('bad');
-  const load = () => bulkLoad(values, stream.iterator({ destroyOnReturn: false }));
-  const error = await cluster.failure(load());
-  const rest = load();
-  for (const each of [item, ['next', 1], null]) stream.push(each);
-  await expect(error.late && cluster.settle(error.late)).resolves.toMatchObject(late);
-  expect(await cluster.settle(rest)).toBe(1);
-});
+])(
+  'after a failed write, bulkLoad reports the item %j that arrives late, and leaves the next item in the stream',
+  async (item, late) => {
+    const stream = quietStream('bad');
+    const load = () => bulkLoad(values, stream.iterator({ destroyOnReturn: false }));
+    const error = await cluster.failure(load());
+    const rest = load();
+    for (const each of [item, ['next', 1], null]) stream.push(each);
+    await expect(error.late && cluster.settle(error.late)).resolves.toMatchObject(late);
+    expect(await cluster.settle(rest)).toBe(1);
+  },
+);
 
-it('bulkLoad releases the lock of a web stream before it reports the late pair', async () => {
+it('bulkLoad releases the lock of a web stream before it reports the pair that arrived late', async () => {
   const { readable, writable } = new TransformStream<[string, number], [string, number]>();
   const writer = writable.getWriter();
   void writer.write(['bad', 1]);
@@ -139,7 +142,7 @@ it('bulkLoad releases the lock of a web stream before it reports the late pair',
   expect(readable.locked).toBe(false);
 });
 
-it('bulkLoad with an aborted signal is rejected, and waits for no pair', async () => {
+it('bulkLoad with an aborted signal fails as rejected without waiting for a pair', async () => {
   const load = bulkLoad(values, quietStream(), { signal: AbortSignal.abort() });
   expect(await cluster.failure(load)).toMatchObject({ outcome: 'rejected', cause: { code: 'ABORTED' } });
 });

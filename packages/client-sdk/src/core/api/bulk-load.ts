@@ -23,7 +23,7 @@ interface Failure {
  * @returns the number of pairs
  * @throws KvError `SOME_FAILED`, with the first `key` that failed and the `outcomes` of only the failed writes. All
  * pairs before that key are stored. After an abort between writes there is no `key`, and all pairs that were read are stored.
- * A pair that it was waiting for is still written when it arrives, and `late` has its outcome
+ * If the load stopped while waiting for a pair, that pair is still written when it arrives, and `late` has its outcome
  */
 export async function bulkLoad<Value, Input>(
   keyspace: Keyspace<Value, Input>,

@@ -66,7 +66,7 @@ export interface KeyWrite extends Asked {
   readonly key: Key;
 }
 
-/** An option for `@kv/collections`, which orders its calls itself: the write does not wait for earlier ones. */
+/** An option that makes a write skip the wait for earlier writes to its key. `@kv/collections` uses it, and orders its calls itself. */
 const unordered = Symbol.for('kv.unordered');
 
 /** The option names of the operations that do not use `optionNames.call`. */
@@ -121,7 +121,7 @@ export class PreparedCalls {
       const { keys, write } = take();
       const ticket = unordered in options ? undefined : this.#cluster.ticketFor(this.#keyspace, keys);
       if (!(write instanceof Promise)) return { run: write, ticket };
-      // The call may await it only later, and an unhandled rejection would end the process.
+      // The call awaits this promise only later, and an unhandled rejection would end the process.
       write.catch(() => undefined);
       return { run: (call) => call.whenEncoded(write), ticket };
     });
@@ -145,7 +145,7 @@ export class PreparedCalls {
     }
   }
 
-  /** A refusal copies no arguments, because it must cost far less than a call that runs. */
+  /** Prepares a refused call. It copies no arguments, because a refusal must cost far less than a call that runs. */
   #refused(operation: Operation, due: Promise<void>): () => Promise<never> {
     const { calls } = this.#cluster;
     const call = calls.prepare(
@@ -188,7 +188,7 @@ class RefusedCalls {
   }
 }
 
-/** A call that may wait. It keeps little in memory, because many thousands may wait at once. */
+/** A prepared call that has not run yet. It keeps little in memory, because many thousands of calls may wait at once. */
 class PreparedCall<Result> implements TrackedCall {
   readonly operation: Operation;
   readonly keyspace: string;
@@ -227,7 +227,7 @@ class PreparedCall<Result> implements TrackedCall {
         result = await this.#run(call);
       } catch (failure) {
         if (!(failure instanceof KeyspaceGone)) throw failure;
-        // The keyspace may have been created again under its name. Then the call restarts.
+        // The keyspace may have been created again under the same name. In that case the call restarts in the new keyspace.
         await call.seek(failure.keyspaceId);
         result = await this.#run(call);
       }
@@ -256,7 +256,7 @@ function errorForCaller(operation: Operation, error: unknown): unknown {
 }
 
 export interface TrackedCall extends Pick<CallReport, 'operation' | 'keyspace'> {
-  /** In monotonic milliseconds. {@link CallTracker.begin} sets this and the span. */
+  /** The start of the call, in monotonic milliseconds. {@link CallTracker.begin} sets this field and `span`. */
   startedAt: number;
   /** Undefined if the call is not traced. */
   span: Span | undefined;
@@ -269,7 +269,7 @@ export class CallTracker {
   readonly #tracer: Tracer | undefined;
   #inFlight = 0;
   #isEnding = false;
-  /** Called when no call is in flight any more. */
+  /** The callbacks to run once no call is in flight any more. */
   readonly #waiting = new Set<() => void>();
 
   constructor(ports: Pick<ClientPorts, 'clock' | 'timers'>, observers: Observers, tracer?: Tracer) {

@@ -47,7 +47,7 @@ describe('a read', () => {
     ['unavailable', 'TOO_FEW_REPLICAS'],
     ['repair-incomplete', 'REPAIR_INCOMPLETE'],
     ['timed-out', 'TIMEOUT'],
-  ] as const)('that every node answers with %s fails with %s', async (outcome, code) => {
+  ] as const)('to which every node answers %s fails with %s', async (outcome, code) => {
     cluster.everywhere(() => ({ type: 'read-failed', outcome, receipt: cluster.receipt(2, 1) }));
     const error = await cluster.failure(values.get('a'));
     expect(error).toMatchObject({ code, outcome: undefined, retryable: true, receipt: { needed: 2, got: 1 } });

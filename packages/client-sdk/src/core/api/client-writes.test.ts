@@ -90,7 +90,7 @@ describe('a write', () => {
     expect(cluster.nodes.flatMap((node) => node.got('put').map(({ w }) => w)).sort()).toEqual([1, 2, 3]);
   });
 
-  it('sends the option sloppy if it is given, and otherwise leaves it to the keyspace', async () => {
+  it('sends the option sloppy only if it is given, so that the default of the keyspace applies otherwise', async () => {
     await cluster.settle(values.set('a', 'x', { sloppy: false }));
     await cluster.settle(values.set('a', 'x'));
     await cluster.settle(values.delete('a', { sloppy: true }));

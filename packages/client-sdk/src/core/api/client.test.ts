@@ -80,7 +80,7 @@ describe('a call', () => {
     expect((await cluster.failure(values.delete('\ud800'))).code).toBe('KEY_INVALID');
   });
 
-  it('fails with ABORTED, with the outcome unknown after sending and rejected before', async () => {
+  it('fails with ABORTED, whose outcome is unknown if the request was sent, and rejected otherwise', async () => {
     cluster.everywhere(() => 'silence');
     const abort = new AbortController();
     const write = cluster.failure(values.set('a', 1, { signal: abort.signal }));

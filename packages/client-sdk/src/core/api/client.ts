@@ -31,10 +31,10 @@ type PlainKeyspaceOptions<Value> = KeyspaceOptions<Value> & { readonly schema?: 
 export class KvClient implements AsyncDisposable {
   readonly #cluster: Cluster;
 
-  /** Programs use `connect` or `createClient`. */
+  /** Programs call `connect` or `createClient` instead of this constructor. */
   constructor(cluster: Cluster) {
     this.#cluster = cluster;
-    // Internal: collections time their retries with the client's timers, which tests do not fake.
+    // `@kv/collections` reads this internal property to time its retries with the client's timers, which tests do not fake.
     Object.defineProperty(this, Symbol.for('kv.ports'), { value: cluster.locking.ports });
   }
 

@@ -77,8 +77,8 @@ const refreshEveryMs = 1000;
  */
 const hedgedShare = 0.02;
 /**
- * A burst of calls can make all nodes seem unresponsive, and hedges then repeat its work. So this is far below the
- * initial send limit. Further requests at a frozen node hedge once a ping has shown that the next node answers.
+ * The most hedges in one burst. It is far below the initial send limit, because a burst of calls can make all nodes seem unresponsive, and
+ * hedges would then repeat the work. Further requests at a frozen node hedge once the next node has answered a ping.
  */
 const maxHedgeBurst = 10;
 
@@ -89,7 +89,7 @@ export class Cluster implements ClusterView {
   readonly watching: WatchDependencies & RequestDriverDependencies & { readonly clock: WriteClock };
   readonly locking: LockDependencies;
   readonly #closed: AbortController;
-  /** Keyed by keyspace name. */
+  /** The watches of single keys, by keyspace name. */
   readonly #watches = new Map<string, KeyWatches>();
   readonly dateOffsetMs: ClientPorts['dateOffsetMs'];
   readonly #ports: ClientPorts;
@@ -363,7 +363,7 @@ export class Cluster implements ClusterView {
     }
     this.#checkFounding(hex(theirs.authentication));
     this.#home?.greeted(address, theirs.nodeId);
-    // A new address raises no epoch, so this is the only sign that the address now belongs to another member.
+    // A change of address does not raise the epoch, so this is the only sign that the address now belongs to another member.
     this.#isStale ||=
       this.#topology?.info.members.some((each) => each.address === address && each.id !== theirs.nodeId) === true;
   }

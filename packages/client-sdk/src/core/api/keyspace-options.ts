@@ -3,9 +3,9 @@ import type { ValueOptions } from '../values/keyspace-values.ts';
 import type { ReadOptions, SetOptions } from '../values/options.ts';
 import type { Resolve } from '../values/siblings.ts';
 
-/** `level`, `r` and `w` are for keyspaces with siblings. */
+/** The options of `update`. `level`, `r` and `w` apply only to keyspaces with siblings. */
 export interface UpdateOptions extends ReadOptions, Omit<SetOptions, 'context'> {
-  /** Stored with the value. Default: the present type, if the new value can have it. */
+  /** The content type to store with the value. Default: the present type, if it suits the new value. */
   readonly contentType?: string | undefined;
 }
 

@@ -16,11 +16,11 @@ export interface NewKeyspace extends KeyspaceSettings {
   readonly replicas?: Copies | undefined;
 }
 
-/** The mode and the conflict rule cannot change. A `ttlMs` of 0 means no expiry, and a `changesKeptMs` of 0 keeps no changes. */
+/** The settings that `alter` can change. A `ttlMs` of 0 means no expiry, and a `changesKeptMs` of 0 keeps no changes. */
 export interface ChangedKeyspace extends Omit<KeyspaceSettings, 'mode' | 'conflict'> {
   /**
-   * N, or a number for each data centre. The cluster adds or drops copies in the background, after the call returns. A
-   * lower number shows once that is done. Default: unchanged.
+   * N, or a number for each data centre. The cluster adds or drops copies in the background, after the call returns. The keyspace reports a
+   * lower number only once the copies are dropped. Default: unchanged.
    */
   readonly replicas?: Copies | undefined;
 }
@@ -47,7 +47,7 @@ export interface KeyspaceChangeSpread {
   readonly behind: readonly string[];
 }
 
-/** These calls wait for the voters to agree, which takes one round trip more than a write. */
+/** The options of calls that change keyspaces. These calls wait for the voters to agree, which takes one round trip more than a write. */
 type ChangeOptions = Omit<CallOptions, 'level'>;
 
 export class Keyspaces {

@@ -30,7 +30,7 @@ export class PageWriter {
     this.#keyspace = keyspace;
   }
 
-  /** A page may have keys of several partitions, but then its coordinator may own none of them. */
+  /** Returns the partition of a key. A page may mix partitions, but then its coordinator may not own any of its keys. */
   partitionOf(key: Uint8Array): number {
     return this.#cluster.topology.partitionOf(key);
   }

@@ -12,8 +12,8 @@ import { type LockDependencies, LockKey, type LockStore } from './lock-key.ts';
 
 export interface LockOptions {
   /**
-   * How long the lock outlives a holder that stops renewing it, from 100 milliseconds to a day. Default 10,000. Shorter:
-   * others take over sooner. Longer: the holder survives longer outages.
+   * How long the lock outlives a holder that stops renewing it, from 100 milliseconds to a day. Default 10,000. With a shorter time, others
+   * take over sooner. With a longer time, the holder survives longer outages.
    */
   readonly ttlMs?: number | undefined;
   /** Ends the wait with `ABORTED`. It has no effect on a lock that is held. */
@@ -77,7 +77,7 @@ export class Locks {
       try {
         const free = await this.#whenFree(wait);
         if (free === undefined) return undefined;
-        // The write has no signal: only its outcome tells whether there is a lock to remove.
+        // The write is not abortable, because only its outcome tells whether there is a lock to remove.
         const lease = await key.write(free.version as string);
         wait.mayHold = true;
         const isUsable = this.#dependencies.ports.clock.monotonicMs() < lease.endsAt;
@@ -96,8 +96,8 @@ export class Locks {
   }
 
   /**
-   * Returns the entry once the lock is free. It begins with a read, which soon asks another node if one is silent. Each try needs a new
-   * watch: one that skipped another holder's states would not report "no value" a second time.
+   * Returns the entry once the lock is free. It begins with a read, because a read soon fails over from a silent node. Each try needs a new
+   * watch: an old watch that skipped another holder's states would not report "no value" a second time.
    */
   async #whenFree(wait: Wait): Promise<Entry<Uint8Array> | undefined> {
     const { key } = wait;

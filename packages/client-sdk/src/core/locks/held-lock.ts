@@ -18,8 +18,8 @@ export interface Lock extends AsyncDisposable {
    */
   readonly signal: AbortSignal;
   /**
-   * Gives the lock up. Returns false if it was gone already, or if the cluster did not answer: then it expires.
-   * Idempotent.
+   * Releases the lock. Returns false if the lock was already lost, or if the cluster did not answer, in which case the lock expires by
+   * itself. Idempotent.
    */
   release(): Promise<boolean>;
 }
@@ -33,7 +33,7 @@ export class HeldLock implements Lock {
   readonly #key: LockKey;
   readonly #ports: LockDependencies['ports'];
   readonly #over = new AbortController();
-  /** Aborting it ends the pause before the next renewal. */
+  /** Aborting this controller ends the pause before the next renewal. */
   #pause = new AbortController();
   readonly #forgetClient: () => void;
   readonly #endBound: () => void;
@@ -46,7 +46,7 @@ export class HeldLock implements Lock {
   constructor(key: LockKey, dependencies: LockDependencies, lease: Lease) {
     const { ports, closed } = dependencies;
     this.name = key.name;
-    // The stamp of a strong key's version rises with every write, also after its tombstone was purged.
+    // The token is the timestamp of the version. In a strong key it rises with every write, even after a tombstone was purged.
     this.token = BigInt(`0x${lease.version.slice(0, 16)}`);
     this.#key = key;
     this.#ports = ports;
@@ -59,7 +59,7 @@ export class HeldLock implements Lock {
   }
 
   get signal(): AbortSignal {
-    // After synchronous work the timer may be overdue.
+    // Check the expiry here too, because synchronous work may have kept the expiry timer from firing.
     if (this.#ports.clock.monotonicMs() >= this.#lease.endsAt) this.#expire();
     return this.#over.signal;
   }
@@ -124,7 +124,7 @@ export class HeldLock implements Lock {
     this.#end(new KvError('LOCK_LOST', `the lock could not be renewed${why}`, { cause }));
   }
 
-  /** Only the first call has an effect. */
+  /** Ends the lock with this reason. Only the first call has an effect. */
   #end(reason: KvError): void {
     this.#expiry?.cancel();
     this.#forgetClient();

@@ -39,7 +39,7 @@ export interface Lease {
   readonly renewAt: number;
   /** The time by which the holder must stop. */
   readonly endsAt: number;
-  /** How long the holder's other requests may take, in milliseconds. At the nodes a renewal waits behind them. */
+  /** How long the holder's other requests may take, in milliseconds. They are limited because a renewal queues behind them at the nodes. */
   readonly othersWithinMs: number;
 }
 
@@ -94,7 +94,7 @@ export class LockKey {
   /**
    * Takes or renews the lock.
    * @param ifMatch the version of the key while it is free or ours
-   * @param until a later answer is of no use, in monotonic milliseconds. Default: the end of the new lease
+   * @param until the moment after which an answer is useless, in monotonic milliseconds. Default: the end of the new lease
    * @throws KvError as `set`
    */
   async write(ifMatch: string, until?: number, signal?: AbortSignal): Promise<Lease> {
@@ -125,7 +125,7 @@ export class LockKey {
     }
   }
 
-  /** A random pause before another try, in milliseconds. Several fit into one lease. */
+  /** A random pause before another try, in milliseconds. It is short enough for several tries within one lease. */
   get retryMs(): number {
     return (0.5 + this.#dependencies.ports.random.next() / 2) * Math.min(maxPauseMs, this.#ttlMs / 20);
   }

@@ -63,7 +63,7 @@ it('a lock does not wait behind the other writes of its client', { tags: 'thorou
   await kv.close();
 });
 
-it('a holder sends fewer writes at once while they would delay its renewals at the nodes', {
+it('a lock holder sends fewer writes at once if they would delay its renewals at the nodes', {
   tags: 'thorough',
 }, async () => {
   freezes = false;

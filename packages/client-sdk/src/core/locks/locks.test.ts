@@ -1,4 +1,4 @@
-/** Locks against a store that loses chosen requests and answers, in virtual time. The simulator runs them against real nodes. */
+/** Tests locks in virtual time against a store that loses chosen requests and answers. The simulator tests them against real nodes. */
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import type { Entry } from '../operations/entry-reader.ts';
 import { pause } from '../routing/signals.ts';
@@ -93,7 +93,7 @@ const pass = (ms: number) => vi.advanceTimersByTimeAsync(ms);
 
 describe('taking a lock', () => {
   it.each<Fault>([{ loses: 'request' }, { loses: 'answer' }, { ms: 0.9 * ttlMs }])(
-    'ends with a full lease after %o',
+    'succeeds with a full lease despite the fault %o',
     async (fault) => {
       faults = [fault];
       const lock = await take();
@@ -113,7 +113,7 @@ describe('taking a lock', () => {
     },
   );
 
-  it('names the obstacle in its TIMEOUT error', async () => {
+  it('fails with a TIMEOUT error that says why the lock was not taken', async () => {
     await take();
     await expect(settled(wait({ timeoutMs: 500 }))).rejects.toMatchObject({
       code: 'TIMEOUT',
@@ -126,7 +126,7 @@ describe('taking a lock', () => {
     [{ timeoutMs: -1 }, 'INVALID_TIMEOUT'],
     [{ holder: 7 }, 'INVALID_OPTION'],
     [{ ttl: 5 }, 'INVALID_OPTION'],
-  ])('refuses %o', async (options, code) => {
+  ])('refuses the options %o', async (options, code) => {
     await expect(wait(options as LockOptions)).rejects.toMatchObject({ code });
   });
 });
@@ -187,7 +187,7 @@ describe('a held lock', () => {
     expect([held, lock.signal.aborted, vi.getTimerCount()]).toEqual([undefined, true, 0]);
   });
 
-  it('and a waiting call both end with CLOSED when the client closes', async () => {
+  it('ends with CLOSED when the client closes, and so does a call that waits for the lock', async () => {
     const lock = await take();
     const waiting = wait();
     closed.abort();

@@ -39,7 +39,7 @@ function checkedBytes(parts: readonly AtomicPart[]): number {
   throw new KvError('VALUE_TOO_LARGE', `${limit}, got ${bytes}`);
 }
 
-/** The first owner of the lowest key takes two of the change's steps, and so coordinates it with the fewest messages. */
+/** Returns the lowest key. Its first owner performs two steps of the change, and so coordinates the change with the fewest messages. */
 export function lowestKey(keys: readonly Uint8Array[]): Uint8Array {
   return keys.reduce((lowest, key) => {
     const at = key.findIndex((byte, index) => byte !== lowest[index]);
@@ -49,7 +49,7 @@ export function lowestKey(keys: readonly Uint8Array[]): Uint8Array {
 
 const atomicRules: RetryRules = {
   isStrong: true,
-  // Two attempts compete for all keys of the change.
+  // Two concurrent attempts would compete for all keys of the change.
   isCostly: true,
   adapt: (message, { isRetry }) => (isRetry ? { ...(message as AtomicChange), retry: true } : message),
 };

@@ -32,7 +32,9 @@ export function checkedOperation<Input>(operation: BatchOperation<Input>): Batch
   throw new KvError('INVALID_OPTION', "an operation must have the type 'get', 'set' or 'delete'");
 }
 
-/** Also refuses a string, whose first two characters would become a key and a value. @throws KvError INVALID_KEYS */
+/**
+ * Refuses anything but an iterable object. A string would be split into a key and a value of one character. @throws KvError INVALID_KEYS
+ */
 export function checkedPair<Pair>(pair: Pair): Pair {
   if (typeof pair === 'object' && Symbol.iterator in Object(pair)) return pair;
   throw wrongType('an entry must be a [key, value] pair', pair, 'INVALID_KEYS');
@@ -90,7 +92,7 @@ function isAsync<Item>(items: Many<Item>): items is AsyncIterable<Item> {
   return Symbol.asyncIterator in Object(items) && !(Symbol.iterator in Object(items));
 }
 
-/** Avoids `Array.from`, which treats an object that is not iterable as an empty list. */
+/** Copies each item. It avoids `Array.from`, which treats an object that is not iterable as an empty list. */
 function copied<Item, Copy>(items: Iterable<Item>, copy: (item: Item) => Copy): Copy[] {
   if (!(Symbol.iterator in Object(items)))
     throw wrongType('the first argument must be iterable', items, 'INVALID_KEYS');

@@ -3,7 +3,7 @@ import type { TopologyKeyspace } from '@kv/wire';
 import { isCentreLevel } from '@kv/wire/internal';
 import type { ReadOptions } from '../values/options.ts';
 
-/** The options of a read that decides on a write. It asks at least a majority, because one stale replica could return an old value. */
+/** Returns the options for a read that a write depends on. The read asks at least a majority, because a single replica may be stale. */
 export function carefulRead({
   readLevel: level,
   replicas,

@@ -31,7 +31,7 @@ function reply(more: Partial<ChangeReply> & Pick<ChangeReply, 'outcome'>): Behav
   };
 }
 
-/** One register behind all nodes; `before` runs ahead of each change, as another writer would. */
+/** Serves one register from all nodes. `before` runs ahead of each change, and simulates another writer. */
 function serveRegister(before: (register: Register) => void = () => undefined): Register {
   const register = new Register();
   cluster.everywhere((message) => {
@@ -185,7 +185,7 @@ describe('a write in a strong keyspace', () => {
     expect(changes().length).toBeGreaterThan(6);
   });
 
-  it('is rejected without a retry if its node used up the time and applied nothing', async () => {
+  it('is rejected without a retry if its node times out and applied nothing', async () => {
     cluster.everywhere(reply({ outcome: 'unavailable', reason: 'deadline', receipt: cluster.receipt(2, 0) }));
     for (const node of cluster.nodes) node.worksForMs = 63;
     const error = await cluster.failure(locks.set('a', 'x', { timeoutMs: 70 }));
@@ -214,7 +214,7 @@ describe('a write in a strong keyspace', () => {
     }
   });
 
-  it('is refused with w or level, as is a read with r or level, and a plain read sends no r', async () => {
+  it('is refused if it sets w or level, a read is refused if it sets r or level, and a plain read sends no r', async () => {
     await cluster.settle(locks.get('a'));
     expect(cluster.nodes.flatMap((node) => node.got('get')).map(({ r }) => r)).toEqual([undefined]);
     for (const call of [
@@ -306,7 +306,7 @@ describe('an update', () => {
 });
 
 describe('conditions', () => {
-  it('are refused in an eventual keyspace, as are updates, with an error that names the mode', async () => {
+  it('and updates are refused in an eventual keyspace, with an error that names the mode', async () => {
     const values = kv.keyspace();
     const text = formatVersion(version(5));
     for (const [call, option] of [

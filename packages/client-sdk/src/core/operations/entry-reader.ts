@@ -182,7 +182,7 @@ export class EntryReader<Value> {
     if (read.siblings.length === 1 || this.#resolve !== undefined) {
       return { ...entry, value: this.#oneOf(read), ...read };
     }
-    // The caller may only want `siblings`, so the error waits until it reads `value`.
+    // The caller may only want `siblings`, so the error is thrown only when the caller reads `value`.
     const value = { get: (): never => fail(unresolved(read)), enumerable: false };
     return Object.defineProperty({ ...entry, ...read, value: undefined }, 'value', value);
   }

@@ -66,7 +66,7 @@ describe('an increment', () => {
     expect(cluster.nodes.flatMap((node) => node.got('get'))).toEqual([]);
   });
 
-  it('with a schema reads first, unless it has bounds that the schema accepts', async () => {
+  it('reads the key first if the keyspace has a schema, unless the schema accepts the bounds of the increment', async () => {
     await connect();
     serve();
     const stock = kv.keyspace('counters', { schema: notNegative });
@@ -77,7 +77,7 @@ describe('an increment', () => {
     expect([await cluster.settle(stock.increment('tea', -1)), gets()]).toEqual([37, 1]);
   });
 
-  it('with a schema checks the sum again if the number changes before an atomic change', async () => {
+  it('in an atomic change has its sum validated by the schema again if the number changes meanwhile', async () => {
     await connect();
     const counter = serve();
     const reading = cluster.node(0).behaviour;

@@ -50,8 +50,8 @@ export function toIncrement(
 }
 
 /**
- * True if the nodes may compute the sum without the schema. The bounds stand in for a schema that accepts both ends of
- * their range, and the numbers one step inside: so the step is whole if the schema wants that.
+ * True if the nodes may compute the sum without a schema check in the client. The bounds replace that check if the schema accepts both
+ * bounds, and the numbers one step inside them. The inner numbers show that the step is an integer if the schema requires integers.
  */
 export function needsNoCheck(addition: Addition, values: SumChecks): MaybePromise<boolean> {
   if (!values.hasSchema) return true;

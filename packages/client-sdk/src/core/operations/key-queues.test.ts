@@ -31,7 +31,7 @@ function labelIn(message: Message): string | undefined {
   return message.type === 'put' && text(message.key) === 'k' ? text(message.value) : undefined;
 }
 
-/** Every read finds 7, and every condition holds. */
+/** Answers every read with 7, and treats every condition as true. */
 const serve: Behaviour = (message, node) => {
   if (message.type === 'ordered-changes') return changeByChange(cluster, serve)(message, node);
   const label = labelIn(message);
@@ -292,7 +292,7 @@ describe('writes to a key of an eventual keyspace', () => {
     expect([applied, cluster.nodes.flatMap((node) => node.got('put')).length]).toEqual([['2'], 3]);
   });
 
-  it('end before a later touch reads the key', async () => {
+  it('finish before a later touch() reads the key', async () => {
     disturb('1', refuse('BUSY'));
     await all<unknown>([eventual.set('k', 1), eventual.touch('k', { ttlMs: 1000 })]);
     expect(applied).toEqual(['1', '7']);

@@ -21,7 +21,7 @@ import type { ChangeAnswer } from './change.ts';
 import { type RunRequest, sendTogether, SharedChange } from './shared-request.ts';
 import { supersededBy, versionBelow } from './write-order.ts';
 
-/** The client skips no write in a shorter backlog, so that each write has its own outcome. */
+/** The shortest backlog in which writes are skipped. In a shorter backlog every write is sent, and has its own outcome. */
 const minSkipped = 8;
 /** Bounds the search for the write to send, and the number of writes that depend on its outcome. */
 const maxSkipped = 1024;
@@ -29,17 +29,17 @@ const maxSkipped = 1024;
 const maxSharedBytes = 64 * 1024;
 
 export interface OrderTerms {
-  /** The group of the write for each of its keys. Without a group, it runs alone. */
+  /** The write's group for each of its keys. Writes of one group commute. A write without a group runs alone. */
   readonly groups?: readonly (string | undefined)[] | undefined;
-  /** The size of its request. Undefined for a call that makes several requests. */
+  /** The size of the call's request, in bytes. Undefined for a call that makes several requests. */
   readonly bytes?: number | undefined;
   /** Set for a blind write. Nodes may refuse a kind of write, so a write is skipped only after another of its kind has succeeded. */
   readonly blindKind?: string | undefined;
   /**
-   * In last-write-wins keyspaces: equal for writes that need the same replicas. A write can supersede only writes with the same value here.
+   * Identifies the replicas that a write needs, in a last-write-wins keyspace. A write can supersede only writes with the same `quorum`.
    */
   readonly quorum?: string | undefined;
-  /** Equal for writes that a node would refuse with the same conflict. */
+  /** Identifies the write's condition. A node would refuse all writes with the same `condition` with the same conflict. */
   readonly condition?: string | undefined;
   /** Set for a write to one strong key, which may share a request with others. Its result is then a `ChangeAnswer`. */
   readonly change?: Request<ChangeAnswer> | undefined;
@@ -60,7 +60,7 @@ interface KeyQueue {
   /** The actor of the latest timestamp. The client's clock changes its actor when it is set back. */
   actor?: string;
   succeededKinds?: Set<string>;
-  /** Set while writes to the key fail because it is unavailable, in monotonic milliseconds. */
+  /** The moment since which writes fail because the key is unavailable, in monotonic milliseconds. Otherwise undefined. */
   failingSince?: number | undefined;
   /** Set when the owners leave a write undecided, and cleared when they answer a write. */
   needsProbe?: boolean;
@@ -126,7 +126,7 @@ export class Ticket {
   #places: readonly Place[];
   #call: CallContext | undefined;
   #terms: OrderTerms = noTerms;
-  /** Set while the call is ready, and waits for earlier ones. */
+  /** Set while the call is ready to run, but waits for earlier calls. */
   #wait: QueueWait | undefined;
   #isRunning = false;
   /** Set once the write has stopped waiting and joined a shared request. */
@@ -149,7 +149,7 @@ export class Ticket {
   }
 
   /**
-   * Calls `send` when the call may start, and at once for its further requests.
+   * Calls `send` once the call reaches the front of its queues. For later requests of a running call, calls `send` at once.
    * @throws KvError TIMEOUT, UNREACHABLE, ABORTED, QUEUE_FULL, and as `send`
    */
   run<Result>(call: CallContext, terms: OrderTerms, send: () => Promise<Result>): Promise<Result> {
@@ -239,7 +239,7 @@ export class Ticket {
     const started = new Promise<unknown>((resolve, reject) => {
       const over = (error?: KvError): void => {
         this.#wait = undefined;
-        // In an outage, a write that cannot act as a probe must have the maximum reserve of time left.
+        // During an outage, a write that is not part of a shared request cannot be a probe, so it needs the full reserve of time.
         const isInOutage = !this.#shared && this.#places.some(({ queue }) => queue.needsProbe);
         const usualMs = isInOutage ? Infinity : sendQueue.writeMs;
         const hasTime = call.resume(ports.clock.monotonicMs(), bytes === undefined ? 0 : usualMs);
@@ -255,7 +255,7 @@ export class Ticket {
       };
       this.#wait = new QueueWait(keyPorts, { call, neededMs: 0, late, over });
     });
-    // Another call ends the wait. Only a continuation runs the caller's functions in the caller's asynchronous context.
+    // The wait ends in another call's asynchronous context. `then` makes the caller's functions run in the caller's own context.
     return bytes === undefined ? started.then(send) : (started as Promise<Result>);
   }
 
@@ -286,7 +286,7 @@ export class Ticket {
       const change = new SharedChange();
       for (const { ticket } of backlog) {
         ticket.#shared = change;
-        // Only the last write of the request sees the value that the next ones will find, so only it may share a conflict.
+        // Only the request's last write sees the value that later writes will find, so only that write may pass its conflict on.
         ticket.#latestAtStart = backlog === backlogs.at(-1) ? this.#queues.taken : 0;
         ticket.#wait?.enter();
       }
@@ -345,7 +345,7 @@ export class Ticket {
   }
 
   /**
-   * In last-write-wins keyspaces, this write may have overtaken earlier writes. They must not replace it now.
+   * In last-write-wins keyspaces, this write may have overtaken earlier writes. Keeps those writes from overwriting its value.
    * @param result undefined if its outcome is unknown
    */
   #endBlindWrite(result: WriteResult | undefined): void {
@@ -370,7 +370,7 @@ export class Ticket {
   }
 }
 
-/** A timeout has a receipt if a node gave up waiting for the owners. */
+/** True if the owners left the write undecided. A TIMEOUT error has a receipt if a node gave up waiting for the owners. */
 function wasUndecided({ code, receipt }: KvError): boolean {
   return code === 'WRITE_UNKNOWN' || (code === 'TIMEOUT' && receipt !== undefined);
 }
@@ -379,7 +379,10 @@ function lower(version: Version, other: Version | undefined): Version {
   return other !== undefined && compareVersions(other, version) < 0 ? other : version;
 }
 
-/** Silence is no sign of an outage here: an earlier call may be waiting for its function or schema, not for a node. */
+/**
+ * Returns the error for a call that timed out behind earlier calls. Silent nodes do not imply an outage here, because an earlier call may
+ * be waiting for its function or schema.
+ */
 function notBegun(outage: KvError | undefined): KvError {
   if (outage?.code === 'UNREACHABLE') return outage;
   return new KvError('TIMEOUT', 'earlier calls for the key took too long, so the request was not sent');

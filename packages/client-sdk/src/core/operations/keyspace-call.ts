@@ -34,8 +34,8 @@ import { eventualGroups, groupOfAddition, groupOfPart, kindOf } from './write-or
 import { WriteRequest } from './write-request.ts';
 
 /**
- * The time for which a replica may normally lack a write. With a higher value, more such writes win over a rewritten older value. The limit
- * is that replicas with purged tombstones refuse stamps that are an hour old.
+ * The longest time for which a replica normally lacks a write. With a higher value, more missed writes win over a rewritten older value. It
+ * must stay below an hour, because replicas that have purged tombstones refuse stamps of that age.
  */
 const maxReplicaLagMs = 15 * 60_000;
 /**
@@ -79,7 +79,7 @@ export class KeyspaceCall {
     return this.#dependencies.seeker.idOf(this.keyspace) !== undefined;
   }
 
-  /** Looks for the keyspace. As {@link KeyspaceSeeker.seek}. */
+  /** Looks up the keyspace; see {@link KeyspaceSeeker.seek}. */
   seek(gone?: number): Promise<void> {
     this.#keyspaceId = undefined;
     return this.#dependencies.seeker.seek(this.keyspace, this.#callContext, gone);
@@ -107,7 +107,7 @@ export class KeyspaceCall {
     return pause(this.#dependencies.ports, conflicts, this.#callContext);
   }
 
-  /** As {@link Ticket.run}. @param send must not throw synchronously */
+  /** Calls `send` after the earlier writes to the call's keys; see {@link Ticket.run}. @param send must not throw synchronously */
   inOrder<Result>(terms: OrderTerms, send: () => Promise<Result>): Promise<Result> {
     return this.ticket?.run(this.#callContext, terms, send) ?? send();
   }
@@ -177,7 +177,7 @@ export class KeyspaceCall {
     const route = this.#route(key, { name: 'w' }, options);
     const request = new WriteRequest(this.#dependencies.clock, route, { key, value, ...asked }, changes);
     const groups = value && 'by' in value ? [groupOfAddition(value)] : undefined;
-    // An update sends its changes while it has its turn, so only additions wait here.
+    // An update already holds the front of the key's queue when it sends its changes, so only additions wait here.
     return this.inOrder({ groups, bytes: request.bytes, change: request }, () => this.#run(request));
   }
 
@@ -284,7 +284,9 @@ export class KeyspaceCall {
     return this.#runInOrder(new WriteRequest(clock, route, write, kind), eventualGroups);
   }
 
-  /** With siblings, a deletion without a context replaces nothing. That is right only for a key without a value. */
+  /**
+   * Deletes without a context in a keyspace with siblings. Such a deletion replaces nothing, so it is valid only if the key has no value.
+   */
   async #deleteAbsent(key: Uint8Array): Promise<WriteResult> {
     const { siblings, version, receipt } = await this.readSiblings(key, carefulRead(this.rules));
     if (siblings.length === 0) {

@@ -99,7 +99,7 @@ describe('many writes from an async iterable', () => {
     expect(mostAhead).toBeLessThanOrEqual(64);
   });
 
-  it('each have their outcome, and end before an error of the iterable is thrown', async () => {
+  it('each get an outcome, and finish before an error of the iterable is thrown', async () => {
     const broken = new Error('the source broke');
     async function* keys(isBroken: boolean): AsyncGenerator<string> {
       yield* ['a', '', 'b'];

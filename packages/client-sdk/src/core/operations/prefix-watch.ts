@@ -26,7 +26,7 @@ export interface ChangesOptions extends WatchOptions {
 }
 
 interface Resumable {
-  /** Continues after this change, or a little earlier. Store it once the change is processed. */
+  /** Pass this cursor to resume after this change, or a little earlier. Store the cursor once the change is processed. */
   readonly cursor: string;
 }
 
@@ -62,7 +62,7 @@ export async function* changesOf<Value>(
   const { nowMs, observed, ports, topology } = dependencies;
   const { signal, onCursor, onUnreadable } = options;
   const prefix = encodePrefix(options.prefix ?? '');
-  // Any node serves equally well, so watchers spread over them.
+  // Any node can serve a prefix watch, so a random key spreads the watchers over the nodes.
   const poller = new Poller(dependencies, keyspace, ports.random.bytes(8));
   let handedOut = options.cursor ?? undefined;
   const follower = new ChangesFollower({ prefix, cursor: handedOut, encode: toBase64url, decode: decodeCursor });
@@ -79,7 +79,7 @@ export async function* changesOf<Value>(
       follower.deliver(state);
       // Only the last change of a reply may carry the reply's final cursor, which skips all the other changes.
       if (state === last) follower.end(reply, nowMs());
-      // Only a purge leaves a key without a version after a journal has named it.
+      // The last argument accepts a state without a version: a key that a journal has listed loses its version only by a purge.
       if (readsLocally && !newest.admits(nameOfBytes(state.key), state, true)) continue;
       let change: Change<Value>;
       try {

@@ -8,7 +8,7 @@ import type { ScanEntry, ScanOptions, ScanPage } from './scan.ts';
 
 /** The size of the first page: enough for a reader that wants a few keys, and small enough to waste little. */
 const firstPageEntries = 100;
-/** A reader that finishes one page usually wants all pages. */
+/** The size of later pages. They are large, because a reader that finishes one page usually wants all pages. */
 const laterPageEntries = 1024;
 
 /** Entries are decoded in groups of this size, so that the request for the next page is sent before all are decoded. */

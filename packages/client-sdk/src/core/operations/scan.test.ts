@@ -76,7 +76,7 @@ describe('a value that cannot be read', () => {
   });
 });
 
-describe('a page', () => {
+describe('a page of a scan', () => {
   it('is requested from the owner of its first partition with bounds as bytes, and returns entries and a text cursor', async () => {
     const next = encodeScanCursor({ keyspaceId: 1, filter: 2, partition: 5, after: bytesOf('k') });
     cluster.everywhere(() => ({
@@ -125,7 +125,7 @@ describe('a page', () => {
     expect(asked()).toMatchObject([{ values: false, prefix: new Uint8Array(0), limit: 100 }]);
   });
 
-  it('passes its values through the schema, and its versions into the clock', async () => {
+  it('validates its values with the schema, and reports its versions to the write clock', async () => {
     const ms = Math.trunc(cluster.time.clock.wallMs()) + 400;
     cluster.everywhere(() => ({ type: 'scan-reply', entries: [entry('a', '1', 'application/json', ms)] }));
     const numbers = kv.keyspace('default', { schema: oneMore });
@@ -147,7 +147,7 @@ describe('a page', () => {
     await expect(cluster.settle(kv.keyspace().scanPage({ timeoutMs: 500 }))).rejects.toMatchObject({ retryable: true });
   });
 
-  it('with invalid options is refused before it is sent, or by the first node without a retry', async () => {
+  it('is refused for invalid options, either before it is sent or by the first node without a retry', async () => {
     const page = (options: object) => cluster.settle(kv.keyspace().scanPage(options));
     const good = Buffer.from(
       encodeScanCursor({ keyspaceId: 1, filter: scanFilter({ prefix: bytesOf('') }), partition: 1 }),
@@ -198,7 +198,7 @@ describe('a scan', () => {
     return cluster.settle(run());
   }
 
-  it('goes through all pages, empty ones too, and ends', async () => {
+  it('reads all pages, including empty pages, and then ends', async () => {
     cluster.everywhere(wrapped(pagesOf(7)));
     expect(await collect({ pageSize: 3 })).toEqual(Array.from({ length: 7 }, (_, n) => `${n}=v${n}`));
   });

@@ -29,7 +29,7 @@ export interface ScanBounds {
   readonly onUnreadable?: ((error: KvError) => void) | undefined;
 }
 
-/** `timeoutMs` is for each page. */
+/** The options of a whole scan. `timeoutMs` applies to each page separately. */
 export interface ScanOptions extends ScanBounds, ReadOptions {
   /** The maximum number of entries over all pages. Default: no limit. */
   readonly limit?: number | undefined;
@@ -45,7 +45,7 @@ export interface ScanOptions extends ScanBounds, ReadOptions {
 export interface PageOptions extends ScanBounds, ReadOptions {
   /** The maximum number of entries, 1 to 1024. Default: `pageSize`, or 100. */
   readonly limit?: number | undefined;
-  /** The maximum number of entries if there is no `limit`, so that one object of options serves `scan` too. */
+  /** The maximum number of entries if there is no `limit`. It lets `scan` and `scanPage` take the same options object. */
   readonly pageSize?: number | undefined;
   /**
    * The cursor of the previous page, which must have the same prefix, range and order. Default, also for null and empty text: from the
@@ -62,7 +62,7 @@ export interface ScanEntry<Value, ListedKey extends Key = Key> {
   /** Identifies the write that stored the value. */
   readonly version: string;
   readonly contentType: string;
-  /** Bytes of the stored value. */
+  /** The size of the stored value, in bytes. */
   readonly length: number;
   /** The time at which the value expires, in milliseconds since 1970. Undefined if it never does. */
   readonly expiresAt: number | undefined;
@@ -72,12 +72,12 @@ export interface ScanEntry<Value, ListedKey extends Key = Key> {
    * newest sibling.
    */
   readonly siblings?: readonly Sibling<Value>[] | undefined;
-  /** Pass it to the `set` or `delete` that replaces the siblings. */
+  /** Pass this context to the `set` or `delete` that replaces the siblings. */
   readonly context?: string | undefined;
 }
 
 export interface ScanPage<Value, ListedKey extends Key = Key> {
-  /** May be empty even if more pages follow. */
+  /** The entries of the page. The list may be empty even if more pages follow. */
   readonly entries: readonly ScanEntry<Value, ListedKey>[];
   /** The start of the next page, or undefined at the end. */
   readonly cursor: string | undefined;
@@ -95,7 +95,7 @@ export function scanMessage({
   range = {},
   values = true,
   pageSize = 0,
-  // Programs may pass a `pageSize` that is meant for something else, so no value of it is refused.
+  // Programs may pass a `pageSize` that is meant for another purpose, so an invalid `pageSize` is never refused.
   limit = pageSize >= 1 ? Math.min(Math.floor(Number(pageSize)), maxScanEntries) : defaultLimit,
   cursor,
   order,

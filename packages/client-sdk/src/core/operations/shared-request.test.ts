@@ -34,7 +34,7 @@ function labelOf({ to }: OrderedChange): string {
   return to.type === 'add' ? `+${to.by}` : to.type;
 }
 
-/** Fails every conditional change. The sum of an applied change is the number of writes so far. */
+/** Decides a change: a conditional change always fails, and an applied change gets the number of writes so far as its sum. */
 function decide(change: OrderedChange): ChangeDecision {
   const id = formatVersion(change.operation);
   if (change.condition.type !== 'none') return { outcome: 'conflict' };
@@ -213,7 +213,7 @@ describe('in an outage', () => {
     },
   );
 
-  it('few writes end as unknown if the nodes use up their time and reject them', async () => {
+  it('few writes end as unknown if the nodes time out and reject the writes', async () => {
     cluster.everywhere(undecided);
     for (const node of cluster.nodes) node.worksForMs = 900;
     cluster.route = () => 'dropped';
@@ -260,7 +260,7 @@ describe('in an outage', () => {
 });
 
 it.each([0, 30])(
-  'waiting writes succeed after a stall of over half their time, beside %i other writes',
+  'waiting writes succeed after a stall of over half their timeout, with %i other writes pending',
   async (others) => {
     await outcomes([strong.set('k', 0)]);
     stallFor(4000);

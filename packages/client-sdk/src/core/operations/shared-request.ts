@@ -30,7 +30,7 @@ export type RunRequest = <Result>(request: Request<Result>, call: CallContext) =
 
 interface Caller {
   readonly call: CallContext;
-  /** The request that the write would make alone. */
+  /** The request to send if this write is not combined with other writes. */
   readonly request: Request<ChangeAnswer>;
   readonly resolve: (answer: ChangeAnswer) => void;
   readonly reject: (error: unknown) => void;
@@ -43,7 +43,7 @@ const unsent: RequestHistory = { isInDoubt: false, last: undefined, isWaitingToS
 export class SharedChange {
   /** The callers that still wait, in call order. */
   readonly callers: Set<Caller> = new Set();
-  /** The caller whose write is in the latest message. It may have left since. */
+  /** The caller whose write is in the latest message. That caller may have timed out or aborted since. */
   sent: Caller | undefined;
   /** The latest request that contained this change. */
   request: SharedRequest | undefined;
@@ -86,7 +86,7 @@ export class SharedChange {
     });
   }
 
-  /** A skipped write counts as made just before the write that was sent. Blind writes have no conflicts. */
+  /** Resolves all callers. A skipped write counts as applied just before the write that was sent. Blind writes never conflict. */
   resolve(answer: ChangeAnswer): void {
     const skipped = [...this.callers].filter((caller) => caller !== this.sent);
     for (const [index, caller] of [...this.callers].entries()) {
@@ -97,7 +97,7 @@ export class SharedChange {
     }
   }
 
-  /** Rejects the sent write, so that the write before it takes its place. Rejects all callers if a node may have applied the sent write. */
+  /** Rejects the sent write, so that the previous write is sent instead. Rejects all callers if a node may have applied the sent write. */
   refuseSent(error: unknown): void {
     this.reject(error, this.sent === undefined || this.history.isInDoubt ? undefined : [this.sent]);
   }
@@ -164,7 +164,7 @@ class SharedRequest implements Request<void>, Sharing {
   readonly sharing: Sharing = this;
   isOutdated = false;
   progress: RequestProgress = { history: unsent, waitedUntil: Infinity };
-  /** In the order of the latest message. */
+  /** The changes of this request, in the order of the latest message. */
   #changes: readonly SharedChange[];
   #awaited: Sending['awaited'];
   readonly #unwanted = new AbortController();

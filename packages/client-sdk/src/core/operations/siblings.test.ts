@@ -193,7 +193,7 @@ describe('a keyspace with siblings', () => {
     expect((await cluster.failure(checked.getSiblings('ada'))).code).toBe('SCHEMA');
   });
 
-  it('gives each value a time to live of its own, which an update keeps and a read returns', async () => {
+  it('gives each sibling its own time to live, which an update keeps and a read returns', async () => {
     const lives = (...deadlines: number[]) =>
       cluster.everywhere((message) => {
         const found = holding(...deadlines.map(() => ['milk']))(message, cluster.node(0));
@@ -298,7 +298,7 @@ describe('a write to a keyspace with siblings', () => {
     expect(writes()).toHaveLength(1);
   });
 
-  it('goes to another replica after a certain refusal, and never to a node that is not a replica', async () => {
+  it('goes to another replica after a definite refusal, and never to a node that is not a replica', async () => {
     const order: string[] = [];
     cluster.everywhere((message, node) => {
       order.push(node.name);

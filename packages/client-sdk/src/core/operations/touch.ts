@@ -47,10 +47,10 @@ async function touchEventual(
     const found = await call.read(key, isExplicit && tries === 0 ? options : careful);
     if (!found.found) return false;
     checkKeepsDeadline(call, found, options);
-    // A concurrent touch has set a deadline as good as ours. Without this check, many touches of one key would compete for ever.
+    // A concurrent touch may have set an equally good deadline. Without this check, many touches of one key would compete for ever.
     const { deadline = Infinity } = found;
     if (tries > 0 && deadline >= earliest && deadline <= deadlineNow()) return true;
-    // If another write won, its time to live started before this call's. So the loop touches that value too.
+    // If another write won, its time to live began before this call. So the loop repeats, and touches the winning value too.
     if ((await call.rewrite(key, found, options)).outcome === 'applied') return true;
   }
 }

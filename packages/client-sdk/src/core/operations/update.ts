@@ -54,7 +54,7 @@ const maxPauseMs = 200;
 
 /**
  * Checks the caller's condition against each value that is read, and makes the write conditional on that value, so both are one step.
- * @throws KvError `CONFLICT`; `TIMEOUT` when others kept coming between until the deadline: then nothing was changed
+ * @throws KvError `CONFLICT`; `TIMEOUT` if other writers kept interfering until the deadline, in which case nothing was changed
  */
 export async function update(
   call: KeyspaceCall,
@@ -118,7 +118,7 @@ function inTime<Result>(ports: UpdatePorts, callContext: CallContext, waited: Pr
   return within(callContext, ports, { waited, asked: 'function', question: 'with the new value' });
 }
 
-/** An existing key keeps its deadline or its lack of one, and a new key gets the keyspace's default. */
+/** Returns the default expiry of an update. An existing key keeps its expiry, and a new key gets the keyspace's default. */
 function keptExpiry(current: Expiring | undefined): Expiry {
   if (current === undefined) return {};
   return current.deadline === undefined ? { ttlMs: 0 } : { deadline: current.deadline };
@@ -164,7 +164,7 @@ function outrun({ version, receipt }: Conflict): KvError {
 }
 
 /**
- * Waits for a random time, longer with each conflict, so that writers of one key get out of step.
+ * Waits for a random time that grows with each conflict, so that writers of one key do not retry at the same moment.
  * Ends by the deadline of the call, and returns true if time is left.
  * @throws KvError ABORTED
  */

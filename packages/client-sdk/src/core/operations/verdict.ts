@@ -50,7 +50,7 @@ export const judgeScan: Judge<ScanReply> = (message, nameOf) =>
 export const judgeWrite: Judge<WriteResult> = (message, nameOf) =>
   message.type === 'write-reply' ? writeVerdict(message, nameOf) : noAnswer(message);
 
-/** `behind` has the ids of the members that have not confirmed the topology yet. */
+/** The topology after a change. `behind` has the ids of the members that have not confirmed it yet. */
 export interface DecidedTopology {
   readonly topology: TopologyState;
   readonly behind: readonly string[];
@@ -146,7 +146,7 @@ function siblingRefusal(reason: string | undefined, receipt: Receipt): Verdict<n
     case 'context-full': {
       const message =
         "the key's context is full, because 256 nodes have written the key. It is trimmed once all nodes are up and run 0.11.0 or later: check `kv status`, then write again";
-      // Another owner may have an entry in the context already.
+      // Retry, because another owner may already have an entry in the context, and so need no new entry.
       return { type: 'try-again', error: new KvError('CONTEXT_FULL', message, { receipt }), harmless: true };
     }
     default:
@@ -173,7 +173,7 @@ function noReplicaMayHoldIt(replicas: CoordinatorReceipt['replicas']): boolean {
   );
 }
 
-/** Every node would repeat a `lasting` refusal, but a `passing` refusal is worth a retry. A node that refused did nothing. */
+/** Every node would repeat a `lasting` refusal, but a `passing` refusal is worth a retry. In both cases the node changed nothing. */
 const lasting: ReadonlySet<string> = new Set<KvErrorCode>([
   'FORBIDDEN',
   'KEY_EMPTY',
@@ -201,7 +201,7 @@ const lasting: ReadonlySet<string> = new Set<KvErrorCode>([
   'TOO_MANY_KEYSPACES',
 ]);
 const passing: ReadonlySet<string> = new Set<KvErrorCode>([
-  // Another connection may send another token in its hello.
+  // A retry may succeed, because a new connection may send a different token in its hello.
   'UNAUTHENTICATED',
   'NOT_READY',
   'BUSY',

@@ -22,7 +22,7 @@ export const lastWriteWins: WriteKind<VersionedWrite, WriteResult> = { message: 
 export const siblingWrites: WriteKind<VersionedWrite, WriteResult> = {
   message: putSibling,
   judge: judgeWrite,
-  // A replica of the key makes the write itself. A retry at this replica is the same write; at another one it would be a second write.
+  // One replica of the key creates the sibling. That replica recognises a retry, but another replica would create a second sibling.
   rules: { isPinned: true, adapt: (message, attempt) => siblingAttempt(message as PutSibling, attempt) },
 };
 

@@ -49,9 +49,9 @@ export interface WatchedState {
 
 /** The state of one `watch` iteration over one key. */
 class KeyWatch {
-  /** False until a poll has carried the key. Earlier replies may be older than the watch. */
+  /** False until a poll has included the key. Replies to earlier polls may have states from before the watch began. */
   isAsked = false;
-  /** True if the client was away so long that it may have missed a deletion and its purge. */
+  /** True if the client was disconnected so long that it may have missed a deletion, and the purge of its tombstone. */
   mayBePurged = false;
   #isStalled = false;
   readonly #order = new NewestStates();
@@ -86,7 +86,7 @@ class KeyWatch {
       if (this.#failure !== undefined) throw this.#failure.error;
       const newest = this.#newest;
       this.#newest = undefined;
-      // Another keyspace may have taken the name. Its versions cannot be compared with those of the earlier one.
+      // A new keyspace may have taken the name. Its versions cannot be compared with the versions of the old keyspace.
       if (
         newest !== undefined &&
         (newest.route.keyspaceId !== this.#lastKeyspaceId || isNews(this.#last, newest.state))
@@ -140,7 +140,7 @@ export class KeyWatches {
     this.#poller ??= new Poller(this.#dependencies, this.#keyspace, key);
     this.#watches.set(name, (this.#watches.get(name) ?? new Set()).add(watch));
     this.#subscription.add(name, key);
-    // An abort also unsubscribes a watch whose consumer never asks again.
+    // An abort unsubscribes at once, because the consumer may never call `next()` again.
     const forgetSignal = onAbort(signal, () => {
       this.#remove(name, watch);
       watch.fail(abortError({ signal }));

@@ -6,7 +6,7 @@ import type { WriteResult } from '../values/receipt.ts';
 import type { EncodedValue } from '../values/value.ts';
 import type { Addition } from './write-request.ts';
 
-/** In an eventual keyspace, versions and contexts decide between writes, in whatever order they arrive. */
+/** All writes of an eventual keyspace form one group: versions and contexts order them, in whatever order they arrive. */
 export const eventualGroups: readonly string[] = ['eventual'];
 
 /** With bounds, only equal additions commute. The time to live is part of the group, because the first addition may create the counter. */

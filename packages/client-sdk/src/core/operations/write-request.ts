@@ -14,13 +14,13 @@ export type Addition = Extract<ChangeTo, { readonly type: 'add' }>;
 
 export interface Written {
   readonly key: Uint8Array;
-  /** `undefined` deletes the key. */
+  /** The value to store, or the addition to apply. `undefined` deletes the key. */
   readonly value: EncodedValue | Addition | undefined;
-  /** Default: the next stamp of the client. */
+  /** The version of the write. Default: the next stamp of the client. */
   readonly version?: Version | undefined;
 }
 
-/** Empty if the value lives for ever, or if the nodes set its deadline. */
+/** The deadline of a value. The object is empty if the value never expires, or if the nodes set its deadline. */
 export type Expiry = Pick<Put, 'deadline'>;
 
 /** Makes the messages for writes in keyspaces of one kind, and judges the answers. */

@@ -15,7 +15,7 @@ export function untilAborted<Item>(
   const source = items[Symbol.asyncIterator]();
   const end = { done: true, value: undefined } as const;
   const abandon = async (): Promise<void> => {
-    // This ends the wait of a Node.js stream, which would keep the process alive.
+    // Destroy a Node.js stream, because its pending read would keep the process alive.
     const stream = items as { pipe?: unknown; destroy?: () => void };
     if (stream.pipe !== undefined) stream.destroy?.();
     await source.return?.();

@@ -10,12 +10,12 @@ export interface Candidates {
   candidates(): readonly string[];
   /** True if an attempt at this node has not ended. */
   isTryingAt(candidate: string): boolean;
-  /** True for an address that the client tries only while it is already trying all others. Default: always false. */
+  /** True for an address that gets an attempt only while all other addresses already have one in flight. Default: always false. */
   isLastResort?(candidate: string): boolean;
 }
 
 const minBackoffMs = 50;
-/** A higher value puts less load on a cluster in trouble. A lower value notices sooner that the cluster is back. */
+/** The longest backoff. A higher value puts less load on a failing cluster. A lower value notices its recovery sooner. */
 const maxBackoffMs = 500;
 
 /** The pause of a round of attempts, counted from 1. It doubles with each round, and jitter takes up to half of it. */
@@ -23,13 +23,13 @@ export function backoffMs(round: number, random: Random): number {
   return Math.min(maxBackoffMs, minBackoffMs * 2 ** (round - 1)) * (0.5 + random.next() / 2);
 }
 
-/** Added to the attempt count of a last resort. No request makes this many attempts. */
+/** This penalty is added to the attempt count of a last-resort node, so that the node ranks last. No request makes this many attempts. */
 const lastResort = 2 ** 32;
 
 export class Attempts {
   readonly #known: Candidates;
   readonly #random: Random;
-  /** Undefined before the first attempt. */
+  /** The attempt count of each node that was tried. Undefined before the first attempt. */
   #tried: Tried[] | undefined;
   /** The number of attempts that found a busy node. */
   #busy = 0;

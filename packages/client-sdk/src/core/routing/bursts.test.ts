@@ -35,7 +35,7 @@ describe('many calls at once', () => {
     expect(cluster.time.now - startedAt).toBeGreaterThan(8000);
   });
 
-  it('do not lose their default timeout to the time that the program blocks before sending', async () => {
+  it('do not count the time in which the program blocks before sending towards their default timeout', async () => {
     for (const node of cluster.nodes) node.worksForMs = 3000;
     const call = values.set('a', 1);
     await Promise.resolve();
@@ -60,7 +60,7 @@ describe('many calls at once', () => {
     expect(busy).toBeGreaterThan(100);
   });
 
-  it('with maxBacklogMs all succeed as one burst, but a later call with that option gets BUSY while the backlog lasts', async () => {
+  it('with maxBacklogMs all succeed as one burst, but a later call with maxBacklogMs gets BUSY during the backlog', async () => {
     for (const node of cluster.nodes) node.worksForMs = 2000;
     const options = { [Symbol.for('kv.maxBacklogMs')]: 1000 };
     const burst = Array.from({ length: 12 }, (_, n) => values.set(`${n}`, large, options));
@@ -87,7 +87,7 @@ describe('many calls at once', () => {
     expect(await outcomes(Array.from({ length: 30 }, () => values.set('burst', large, options)))).toEqual({ done: 30 });
   });
 
-  it('are refused early while an overload lasts, unless they may wait longer, and are served again after it', async () => {
+  it('are refused early during a lasting overload unless they may wait longer, and succeed again after the overload', async () => {
     for (const node of cluster.nodes) node.worksForMs = 300;
     const ends: { code: string; ms: number }[] = [];
     const offer = async (count: number) => {
@@ -132,7 +132,7 @@ describe('many calls at once', () => {
     expect(Math.max(...refusedAt)).toBeLessThan(9500);
   });
 
-  it('let the event loop turn although their callers retry each refusal at once', async () => {
+  it('do not block the event loop, although their callers retry each refusal at once', async () => {
     for (const node of cluster.nodes) node.worksForMs = 300;
     let tries = 0;
     const insist = async (key: string) => {
@@ -170,7 +170,7 @@ describe('many calls at once', () => {
     expect(cluster.time.now - startedAt).toBeLessThanOrEqual(65_000);
   });
 
-  it('wait for as long as the queue advances', async () => {
+  it('do not time out as long as the send queue advances', async () => {
     for (const node of cluster.nodes) node.worksForMs = 2000;
     const startedAt = cluster.time.now;
     expect(await outcomes(Array.from({ length: 1000 }, (_, n) => values.set(`${n}`, n)))).toEqual({ done: 1000 });
@@ -194,12 +194,12 @@ describe('many calls at once', () => {
     const startedAt = cluster.time.now;
     expect(await outcomes(Array.from({ length: 3000 }, (_, n) => values.set(`${n}`, n)))).toEqual({ done: 3000 });
     expect(cluster.time.now - startedAt).toBeLessThan(1.1 * 30_000);
-    // The limit halves from 1,024, which alone costs up to 2,048 refusals.
+    // The send limit starts at 1,024 and halves repeatedly, which alone causes up to 2,048 refusals.
     expect(refusals).toBeLessThan(2500);
     expect(versions.size).toBe(3000);
   });
 
-  it('all leave a frozen node soon, although the budget for hedges is used up', async () => {
+  it('all fail over from a frozen node soon, although the hedge budget is used up', async () => {
     await outcomes(Array.from({ length: 500 }, (_, n) => values.set(`${n}`, n)));
     cluster.node(0).isDumb = true;
     const startedAt = cluster.time.now;
@@ -207,7 +207,7 @@ describe('many calls at once', () => {
     expect(cluster.time.now - startedAt).toBeLessThan(300);
   });
 
-  it('that are atomic changes are not sent twice to nodes whose first answer is slow', async () => {
+  it('are not sent twice if they are atomic changes and the first answer of each node is slow', async () => {
     cluster.further.push({ ...cluster.topology().keyspaces[0]!, id: 2, name: 'strong', mode: 'strong', sloppy: false });
     const strong = (await cluster.connect()).keyspace('strong');
     for (const node of cluster.nodes) node.worksForMs = 120;
@@ -217,7 +217,7 @@ describe('many calls at once', () => {
     expect(cluster.nodes.flatMap((node) => node.got('atomic-change'))).toHaveLength(60);
   });
 
-  it('that are atomic changes leave a frozen node once the next node has answered a ping', async () => {
+  it('fail over from a frozen node once the next node has answered a ping, if they are atomic changes', async () => {
     cluster.further.push({ ...cluster.topology().keyspaces[0]!, id: 2, name: 'strong', mode: 'strong', sloppy: false });
     const strong = (await cluster.connect()).keyspace('strong');
     cluster.everywhere(refuse('FORBIDDEN'));
@@ -267,7 +267,7 @@ describe('many calls at once', () => {
     expect(await outcomes([values.set('a', 2, { timeoutMs: 1000 + ms })])).toEqual({ done: 1 });
   });
 
-  it('stay at a node that answers even its pings late', async () => {
+  it('do not fail over from a slow node that answers even its pings late', async () => {
     await outcomes([values.set('a', 1)]);
     for (const node of cluster.nodes) node.worksForMs = 240;
     await outcomes([values.set('a', 2)]);

@@ -5,7 +5,7 @@ import { KvError } from '../values/errors.ts';
 import { type CallOptions, checkTimeout } from '../values/options.ts';
 import { onAbort } from './signals.ts';
 
-/** The longest wait while nodes only refuse. With a higher value a call survives longer overloads, but its caller learns of them later. */
+/** The longest time that a call waits for busy nodes. A higher value survives longer overloads, but reports them later. */
 const maxQueuedMs = 60_000;
 
 /** A write starts only if it has this multiple of the usual write time left. With less time, it may end as unknown. */
@@ -15,9 +15,9 @@ export class CallContext {
   /** The timeout that the caller gave, or the client's default. */
   readonly timeoutMs: number;
   readonly signal: AbortSignal | undefined;
-  /** True if the caller gave the timeout. Then time spent in queues counts too. */
+  /** True if the caller gave the timeout. Such a timeout keeps running while the call waits in queues. */
   readonly hasOwnTimeout: boolean;
-  /** Sent to nodes, which continue the trace. Undefined if the call is not traced. */
+  /** The trace context that is sent to nodes, so that they continue the trace. Undefined if the call is not traced. */
   readonly traceparent: string | undefined;
   #deadline: number;
   #neededMs: number;
@@ -37,7 +37,7 @@ export class CallContext {
     this.#knownTo = now;
   }
 
-  /** In monotonic milliseconds. Waiting in queues may postpone it. */
+  /** The moment at which the call times out, in monotonic milliseconds. Waiting in queues may postpone the deadline. */
   get deadline(): number {
     return this.#deadline;
   }
@@ -48,7 +48,7 @@ export class CallContext {
   }
 
   /**
-   * Records the end of a wait for earlier writes. The send queue may then take its share of the time that is left.
+   * Records that the call has finished waiting for earlier writes, and recomputes `neededMs` from the remaining time.
    * @param usualMs how long a write takes now
    * @returns false if too little time is left for a write
    */
@@ -66,7 +66,7 @@ export class CallContext {
     this.#knownTo = Math.max(to, this.#knownTo);
   }
 
-  /** Records that the call waited for busy nodes between these moments, and postpones the deadline as far as its allowance goes. */
+  /** Records that the call waited for busy nodes between these moments, and postpones the deadline by that time, up to `#freeMs`. */
   waited(from: number, to: number): void {
     const free = Math.max(0, Math.min(to - Math.max(from, this.#knownTo), this.#freeMs));
     this.#knownTo = Math.max(to, this.#knownTo);
@@ -119,9 +119,9 @@ export class CallClock {
 
 interface WaitedFor<Result> {
   readonly waited: Promise<Result>;
-  /** The subject of the wait, for the message of a timeout. */
+  /** Describes the awaited answer in the message of a timeout error. */
   readonly question: string;
-  /** The party that is awaited, for the message of a timeout. Default: a node. */
+  /** Names the party that failed to answer in the message of a timeout error. Default: a node. */
   readonly asked?: 'node' | 'function' | 'schema';
 }
 

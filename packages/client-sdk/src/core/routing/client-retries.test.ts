@@ -49,7 +49,7 @@ describe('a write that is tried again', () => {
     expect(new Set(putVersions(cluster).map((version) => JSON.stringify(version))).size).toBe(1);
   });
 
-  it('goes to another node with the same version when one refuses', async () => {
+  it('goes to another node with the same version when the first node refuses it', async () => {
     cluster.node(0).behaviour = refuse('NOT_READY');
     cluster.node(1).behaviour = refuse('NOT_READY');
     const result = await cluster.settle(values.set('a', 'x'));
@@ -183,7 +183,7 @@ describe('a write that is tried again', () => {
     expect(error).toMatchObject({ code: 'BUSY', outcome: 'rejected' });
   });
 
-  it('is rejected, not unknown, if a node uses all its time, because the node gets a shorter deadline', async () => {
+  it('is rejected, not unknown, if the node times out, because the node gets an earlier deadline than the call', async () => {
     cluster.everywhere((message, node) => {
       node.worksForMs = node.received.at(-1)!.header.deadlineMs;
       return writeReply(cluster, 'rejected', { reason: 'deadline' })(message, node);
@@ -360,19 +360,19 @@ describe('a write that one node refuses while another has not answered yet', () 
     });
   }
 
-  it('is rejected once the other node has refused it too, and goes to no third node', async () => {
+  it('is rejected once the slow node has refused the write too, and goes to no third node', async () => {
     refuseAfterHedging(refuse('MEMBERS_TOO_OLD'));
     expect(await cluster.failure(values.set('a', 'x'))).toMatchObject({ code: 'MEMBERS_TOO_OLD', outcome: 'rejected' });
     expect(putVersions(cluster)).toHaveLength(2);
   });
 
-  it('is rejected with that refusal if the other node was not ready', async () => {
+  it('is rejected with the first refusal if the slow node was not ready', async () => {
     refuseAfterHedging(refuse('NOT_READY'), 'FORBIDDEN');
     expect(await cluster.failure(values.set('a', 'x'))).toMatchObject({ code: 'FORBIDDEN', outcome: 'rejected' });
     expect(putVersions(cluster)).toHaveLength(2);
   });
 
-  it('waits for the other node after BUSY, as long as that node answers', async () => {
+  it('waits for the slow node after BUSY, as long as the slow node is responsive', async () => {
     cluster.everywhere((message, node) => {
       const isFirst = firstAsked(node);
       node.worksForMs = isFirst ? 900 : 0;
@@ -383,7 +383,7 @@ describe('a write that one node refuses while another has not answered yet', () 
     expect(putVersions(cluster)).toHaveLength(2);
   });
 
-  it('is retried after BUSY if the other node stays silent', async () => {
+  it('is retried after BUSY if the slow node stays silent', async () => {
     cluster.everywhere((message, node) => {
       if (firstAsked(node)) node.worksForMs = 60_000;
       return (asked.length === 2 ? refuse('BUSY') : writeReply(cluster, 'applied'))(message, node);
@@ -402,14 +402,17 @@ describe('a write that one node refuses while another has not answered yet', () 
     expect((await cluster.settle(values.set('a', 'x'))).outcome).toBe('applied');
   });
 
-  it('succeeds if the other node applies it', async () => {
+  it('succeeds if the slow node applies the write', async () => {
     refuseAfterHedging(writeReply(cluster, 'applied'), 'FORBIDDEN');
     expect((await cluster.settle(values.set('a', 'x'))).outcome).toBe('applied');
   });
 
-  it.each(['silence', 'break'] as const)('is unknown, and names the refusal, after a %s', async (reaction) => {
-    refuseAfterHedging(() => reaction, 'FORBIDDEN');
-    const error = await cluster.failure(values.set('a', 'x'));
-    expect(error).toMatchObject({ code: 'WRITE_UNKNOWN', cause: { code: 'FORBIDDEN' } });
-  });
+  it.each(['silence', 'break'] as const)(
+    'has an unknown outcome, and its error names the refusal, after a %s at the slow node',
+    async (reaction) => {
+      refuseAfterHedging(() => reaction, 'FORBIDDEN');
+      const error = await cluster.failure(values.set('a', 'x'));
+      expect(error).toMatchObject({ code: 'WRITE_UNKNOWN', cause: { code: 'FORBIDDEN' } });
+    },
+  );
 });

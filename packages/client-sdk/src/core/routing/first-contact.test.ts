@@ -6,7 +6,7 @@ import type { ClientPorts } from '../transport/ports.ts';
 
 const target = 'kv://127.0.0.1:7400,127.0.0.1:7401';
 
-/** The lookups of the two addresses take these times. */
+/** Returns ports in which the DNS lookups of the two addresses take `firstMs` and `secondMs`. */
 function withLookups(cluster: FakeCluster, firstMs: number, secondMs: number): ClientPorts {
   const resolve = (address: string): Promise<void> =>
     new Promise((done) => cluster.time.set(address.endsWith(':7400') ? firstMs : secondMs, done));
@@ -124,10 +124,10 @@ describe('with a cached DNS answer', () => {
   });
 });
 
-describe('the release in the hello', () => {
+describe('the release check in the hello', () => {
   const before10 = { features: allFeatures >> 1, highestProtocol: 1 };
 
-  it.each(['', '?timeout=1h'])('makes connect%s fail at once at nodes before 0.10.0', async (query) => {
+  it.each(['', '?timeout=1h'])('makes connect%s fail at once if the nodes are older than 0.10.0', async (query) => {
     const cluster = new FakeCluster();
     for (const node of cluster.nodes) node.release = before10;
     const error = await cluster.failure(connectWith(cluster.ports, `kv://127.0.0.1:7400${query}`));
@@ -145,7 +145,7 @@ describe('the release in the hello', () => {
     expect(cluster.node(0).received).toEqual([]);
   });
 
-  it('is the current release in the hello of the client', async () => {
+  it('gets the current release from the client', async () => {
     const cluster = new FakeCluster();
     await cluster.connect();
     expect(cluster.node(0).hellos.map(releaseOf)).toEqual([thisRelease]);

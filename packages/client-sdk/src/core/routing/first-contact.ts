@@ -1,6 +1,6 @@
 /**
- * Reaches a cluster at one of the given addresses. A new client accepts any cluster, and a name may have moved to another one. So it
- * waits for DNS, and uses an earlier answer only if the lookup fails or has taken half of the time.
+ * Makes the first connection to a cluster, at one of the given addresses. A new client accepts any cluster, and a host name may now point
+ * to another cluster. So the client waits for DNS, and uses a cached answer only if the lookup fails or has taken half of the time.
  */
 import type { ClientPorts, Timer } from '../transport/ports.ts';
 import { defaultGreetingMs } from '../transport/session.ts';
@@ -9,8 +9,7 @@ import { KvError } from '../values/errors.ts';
 import type { Fetched } from './topology-fetch.ts';
 
 /**
- * The minimum time for the first attempt. The timeout also applies to calls, and a first connection takes much longer
- * than a call.
+ * The minimum time for the first attempt. The client's timeout is chosen for calls, and a first connection takes much longer than a call.
  */
 const firstTryMs = 1000;
 /** The longest pause before an address that failed is tried again. */
@@ -73,7 +72,7 @@ function tryInOrder(
 }
 
 /**
- * Like {@link makeContact}, but it tries each address once, and early enough for a call with this timeout.
+ * Like {@link makeContact}, but tries each address only once, and starts all attempts early enough for a call with this timeout.
  * @throws KvError UNREACHABLE, UNAUTHENTICATED, MEMBERS_TOO_OLD
  */
 export async function tryEachOnce(
@@ -167,7 +166,7 @@ function noContact(nodes: readonly string[], failures: ReadonlyMap<string, Faile
     return new KvError('MEMBERS_TOO_OLD', `this client cannot use the node at ${tried}`);
   }
   const within = timeoutMs === undefined ? '' : ` within ${timeoutMs} ms`;
-  // A reason with a colon already gives its own advice.
+  // A reason that contains a colon already includes advice, so the message does not add a question.
   const question = [...byReason.keys()].some((reason) => reason.includes(': ')) ? '' : ': is it running?';
   return new KvError('UNREACHABLE', `no node answered${within} at ${tried}${question}`);
 }

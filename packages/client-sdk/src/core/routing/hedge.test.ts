@@ -27,13 +27,16 @@ it.each([
   ['a put', 265, 10],
   ['a put', 2225, 1000],
   ['an atomic change', 2225, 10],
-])('%s leaves a starved node after %i ms if pings take %i ms at the next node', (kind, expectedMs, nextDelayMs) => {
-  const terms = { isBusy: true, isCostly: kind === 'an atomic change' };
-  const hedge = watching(sessionWith(1000, 0), sessionWith(nextDelayMs, 100), terms);
-  let now = hedge.checkAt;
-  while (!hedge.isUnresponsive(now)) now = hedge.checkAt;
-  expect(now).toBe(expectedMs);
-});
+])(
+  '%s fails over from a CPU-starved node after %i ms if pings take %i ms at the next node',
+  (kind, expectedMs, nextDelayMs) => {
+    const terms = { isBusy: true, isCostly: kind === 'an atomic change' };
+    const hedge = watching(sessionWith(1000, 0), sessionWith(nextDelayMs, 100), terms);
+    let now = hedge.checkAt;
+    while (!hedge.isUnresponsive(now)) now = hedge.checkAt;
+    expect(now).toBe(expectedMs);
+  },
+);
 
 it('an atomic change waits 3 s under overload if no node answers its pings', () => {
   const hedge = watching(sessionWith(0, 0), sessionWith(0, 0), { isBusy: true, isCostly: true });
@@ -45,7 +48,7 @@ it('an atomic change waits 3 s under overload if no node answers its pings', () 
 it.each([
   [10, true],
   [1000, false],
-])('a node whose pings take %i ms is unresponsive at the first check: %s', (delayMs, expected) => {
+])('for a node whose pings take %i ms, isUnresponsive() returns %s at the first check', (delayMs, expected) => {
   const hedge = watching(sessionWith(delayMs, 0), sessionWith(0, 0), { hasBudget: true });
   expect(hedge.isUnresponsive(hedge.checkAt)).toBe(expected);
 });

@@ -22,7 +22,7 @@ import type { Request } from './request.ts';
 import type { SendQueue } from './send-queue.ts';
 import type { TopologyView } from './topology-view.ts';
 
-/** Shared by all requests of a client. */
+/** The dependencies of hedging, which all requests of a client share. */
 export interface HedgeDependencies {
   readonly queue: SendQueue;
   readonly hedges: HedgeBudget;
@@ -38,7 +38,7 @@ export interface WatchedAttempt {
   readonly askedAt: number;
 }
 
-/** The rules that need the latencies of a key's replicas. */
+/** The routing and hedging rules that depend on the measured latencies of a key's replicas. */
 export interface QuickReplicas {
   readonly Speed: typeof ReplicaSpeed;
   /** Returns the replica that a request should go to. */
@@ -61,20 +61,25 @@ export interface QuickReplicas {
 }
 
 /**
- * With a higher value, a silent node costs more of a call's time. With a lower value, short pauses such as garbage collection cause hedges.
+ * The shortest silence before a hedge. A higher value wastes more time at a silent node. A lower value hedges on short pauses, such as
+ * garbage collection.
  */
 const minHedgeDelayMs = 75;
 export const maxHedgeDelayMs = 1000;
-/** If only this node ignores a ping, it counts as unresponsive after this many hedge delays. */
+/** A node that ignores a ping while other nodes answer counts as unresponsive after this many hedge delays. */
 const delaysIfAlone = 3;
-/** The node also gets this multiple of the next node's delay: if all nodes are starved, the next one may answer first by chance. */
+/**
+ * The silence limit grows by this multiple of the next node's ping delay. If all nodes lack CPU time, the next node may answer first by
+ * chance.
+ */
 const starvedFactor = 4;
 const maxStarvedMs = 2 * maxHedgeDelayMs;
 /**
- * An attempt is stuck after this share of the time. So a request can be stuck at three replicas, and still try a node that reaches them.
+ * An attempt counts as stuck after this fraction of the request's time. A request that is stuck at three replicas can then still try a
+ * fourth node.
  */
 const stuckShare = 1 / 4;
-/** The slowest link between nodes that is assumed. A large write may still be crossing it, and a second copy would only slow it down. */
+/** The assumed speed of the slowest link between nodes. A large write may still be crossing that link, and a hedge would slow it down. */
 const narrowLinkBytesPerMs = 50;
 const never = Number.POSITIVE_INFINITY;
 
@@ -90,7 +95,7 @@ export class Hedge {
   /** How long the node may be silent before the first check. */
   #delayMs = 0;
   #pingedAt = never;
-  /** The other session that was pinged. */
+  /** The session of the next candidate node, which is pinged for comparison. */
   #other: Session | undefined;
   #silentNodes = 0;
 
@@ -120,7 +125,7 @@ export class Hedge {
     this.#delayMs = Math.min(maxHedgeDelayMs, (minHedgeDelayMs + 2 * session.distanceMs) * 2 ** this.#silentNodes);
     this.#silenceCheckAt = now + this.#delayMs;
     const share = this.#request.rules?.isCostly === true ? 2 * stuckShare : stuckShare;
-    // A change of the topology needs no replicas, and may wait long for every node.
+    // A topology change (keyspace id 0) is never stuck: it needs no replicas, and may take long at any node.
     if (this.#request.to.keyspaceId !== 0)
       this.#stuckCheckAt = now + Math.max(maxHedgeDelayMs, share * timeMs, this.#request.bytes / narrowLinkBytesPerMs);
     if (kind !== undefined)
@@ -150,7 +155,7 @@ export class Hedge {
     return typeof found === 'number' ? undefined : found;
   }
 
-  /** True if the request must leave its node. All requests then avoid that node. */
+  /** True if the node is unresponsive, so that the request must go to another node. All requests then avoid the unresponsive node. */
   isUnresponsive(now: number): boolean {
     const { hedges, peers, quick } = this.#dependencies;
     if (this.#silenceCheckAt > now || this.#attempt === undefined) return false;
@@ -160,7 +165,7 @@ export class Hedge {
     const limitMs = isEarly ? this.#delayMs : this.#limitMs(this.#attempt, now) + linkMs;
     const leftMs = Math.max(askedAt, session.heardAt) + limitMs - now;
     if (leftMs > 0) {
-      // The answer of another node may lower the limit.
+      // Check again soon, because an answer from another node may lower the silence limit.
       this.#silenceCheckAt = now + Math.max(1, this.#ignoresPing(session) ? Math.min(leftMs, this.#delayMs) : leftMs);
       return false;
     }
@@ -198,11 +203,11 @@ export class Hedge {
     const other = this.#other?.isOpen === true ? this.#other : undefined;
     const isAlone = this.#ignoresPing(session) && Math.max(peers.heardAt, other?.heardAt ?? 0) >= this.#pingedAt;
     const isOtherSilent = other !== undefined && other.heardAt < this.#pingedAt;
-    // A late request has not hedged because the spare has a queue too. Leaving early would add to an overload of all nodes.
+    // If a late request has not hedged, the spare replica is backlogged too. An early failover would add load to an overloaded cluster.
     const isLate = this.#lateCheckAt <= nextHedgeCheck(askedAt, now);
     const usualMs = isAlone && !isOtherSilent && !isLate ? delaysIfAlone * this.#delayMs : maxHedgeDelayMs;
     const ownDelayMs = queue.isOverloaded(now) && !isAlone ? maxStarvedMs : session.delayMs;
-    // Only a costly request waits for a node that is the only starved one. A cheap request would just miss its deadline there.
+    // Only a costly request waits for a node that alone lacks CPU time. A cheap request moves on, or it would miss its deadline.
     const isCostly = this.#request.rules?.isCostly === true;
     const starvedMs = starvedFactor * Math.max((other ?? session).delayMs, isCostly ? ownDelayMs : 0);
     return Math.min(maxHedgeDelayMs, usualMs) + Math.min(maxStarvedMs, starvedMs);

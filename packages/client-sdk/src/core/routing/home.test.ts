@@ -57,7 +57,7 @@ describe('the data centre of a client', () => {
     `kv://${berlin}/?data-centre=paris&timeout=1s`,
     { nodes: [berlin], dataCentre: 'paris' },
     `kv://${paris},${berlin}`,
-  ])('is paris for %j', async (target) => {
+  ])('is paris for the target %j', async (target) => {
     await connect(target);
     expect([await used(), questions(), cluster.warnings]).toEqual(['paris', [], []]);
   });
@@ -67,7 +67,7 @@ describe('the data centre of a client', () => {
     `kv://${berlin}?data-centre=%`,
     'ws://a?data-centre=paris',
     { nodes: [berlin], dataCentre: 1 },
-  ])('is refused in %j', async (target) => {
+  ])('is refused with INVALID_TARGET in the target %j', async (target) => {
     await expect(connect(target as string)).rejects.toMatchObject({ code: 'INVALID_TARGET' });
   });
 

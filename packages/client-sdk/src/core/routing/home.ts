@@ -32,7 +32,7 @@ interface Site {
   readonly rank: number;
 }
 
-/** While the client uses another data centre, it asks this often whether its home has caught up. */
+/** While the client uses another data centre, it asks its home nodes at this interval whether they have caught up. */
 const askEveryMs = 1000;
 
 export class Home {
@@ -66,12 +66,12 @@ export class Home {
     this.review();
   }
 
-  /** Call it when a node has failed or answers again. */
+  /** Switches the data centre if another one is now the better choice. Call it when a node has failed or answers again. */
   review(): void {
     if (this.#state !== undefined && this.#choose() !== this.#used) this.#dependencies.learn(this.#state);
   }
 
-  /** Called for each received frame. No timer drives these checks, so an idle client sends nothing. */
+  /** Asks the home nodes whether they have caught up. It runs on received frames, not on a timer, so an idle client sends nothing. */
   heard(): void {
     if (this.#answers === undefined) return;
     const now = this.#dependencies.ports.clock.monotonicMs();
@@ -82,9 +82,9 @@ export class Home {
   }
 
   /**
-   * True if a watcher at this address must return to the data centre that gets the requests. It left while too few nodes there were up, and
-   * would now stall in a network partition. Without a local read level it stays, because it may have left for the only side with a
-   * majority.
+   * True if a watcher at this address must return to the data centre that gets the requests. The watcher left while too few nodes there
+   * were up, and would now stall in a network partition. In a keyspace without a local read level the watcher stays, because its node may
+   * be on the only side that has a majority.
    */
   callsBack(address: string | undefined, keyspace: string): boolean {
     const used = this.#used;
@@ -114,8 +114,8 @@ export class Home {
     for (const [rank, member] of seeds.entries()) if (member !== undefined) note(target.nodes[rank] ?? '', member);
     for (const member of members) note(member.address, member);
     if (site !== undefined && before !== undefined && ![...site.members].some((id) => before.members.has(id))) {
-      // The home data centre has changed. A preferred one that appears late may have just started, so the client waits until it has
-      // caught up. A replacement for a removed one is already getting the requests.
+      // The home data centre has changed. If a preferred data centre has appeared, it may have just started, so the client waits until it
+      // has caught up. If the old home was removed, the new home is already getting the requests.
       this.#answers = site.rank < before.rank ? new WeakMap() : undefined;
     }
     if (target.dataCentre !== undefined && target.dataCentre !== site?.name) {
@@ -136,7 +136,7 @@ export class Home {
     const before = this.#site;
     const rank = seeds.findIndex((member) => member !== undefined);
     const remaining = members.find(({ id }) => before?.members.has(id));
-    // The home stays when its seed has left the cluster.
+    // The home data centre stays the same even if the seed that chose it has left the cluster.
     if (before && remaining && (rank < 0 || before.rank < rank)) return siteOf(remaining.dataCentre, before.rank);
     return rank < 0 ? undefined : siteOf(seeds[rank]?.dataCentre, rank);
   }
@@ -152,7 +152,7 @@ export class Home {
     const storing = withoutWitnesses(this.#state?.members ?? []);
     const largerThan = (nodes: number): string | undefined =>
       usable.find((name) => storing.filter(({ dataCentre }) => dataCentre === name).length > nodes);
-    // A single node would coordinate all requests, and may have no replicas whatever its weight is.
+    // Prefer a data centre of several nodes: a single node would coordinate all requests, and may hold no replicas whatever its weight.
     return largerThan(1) ?? largerThan(0) ?? usable[0] ?? home;
   }
 

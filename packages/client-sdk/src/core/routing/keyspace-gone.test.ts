@@ -104,7 +104,7 @@ describe('a keyspace that was dropped and created again', () => {
     expect(cluster.nodes.flatMap((node) => node.got('change'))).toHaveLength(1);
   });
 
-  it('gets the restarted write at once, although a later write to the same key still waits for its schema', async () => {
+  it('receives the restarted write at once, although a later write to the same key still waits for its schema', async () => {
     const later = (value: unknown) =>
       new Promise<{ value: unknown }>((resolve) => cluster.time.set(1000, () => resolve({ value })));
     const validate = (value: unknown) => (value === 'later' ? later(value) : { value });
@@ -119,7 +119,7 @@ describe('a keyspace that was dropped and created again', () => {
     expect(new Set(askedIds())).toEqual(new Set([2, 3]));
   });
 
-  it('is found by a call while only the node that refused it has the new topology', async () => {
+  it('is found by a call even if only the node that refused the call has the new topology', async () => {
     renewAtFirstNode();
     expect((await cluster.settle(orders.set('a', 1))).outcome).toBe('applied');
     expect(askedIds().sort()).toEqual([2, 3]);

@@ -13,7 +13,7 @@ export class KeyspaceGone extends Error {
     this.keyspaceId = keyspaceId;
   }
 
-  /** The error for the caller, who knows the keyspace by its name. */
+  /** Returns the error for the caller, with the keyspace's name in place of its id. */
   named(keyspace: string): KvError {
     const message = `there is no keyspace ${JSON.stringify(keyspace)} any more`;
     return new KvError('UNKNOWN_KEYSPACE', message, { cause: this.cause });

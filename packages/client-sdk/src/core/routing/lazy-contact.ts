@@ -28,7 +28,7 @@ export class LazyContact {
   }
 
   /**
-   * Tries until the deadline of the call, as a request does.
+   * Retries the connection until the deadline of the call.
    * @throws KvError UNREACHABLE, UNAUTHENTICATED, CLOSED, ABORTED; TIMEOUT if no attempt has ended by the deadline
    */
   async make(call: CallContext): Promise<void> {

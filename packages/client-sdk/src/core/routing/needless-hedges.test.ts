@@ -1,4 +1,4 @@
-/** Tests the balance between a needless second attempt and a needless wait. */
+/** Tests that the client neither sends needless hedges nor waits needlessly. */
 import { beforeEach, expect, it } from 'vitest';
 import { refuse } from '../../testing/fake-answers.ts';
 import { type Behaviour, FakeCluster, type FakeNode } from '../../testing/fake-cluster.ts';
@@ -32,7 +32,7 @@ beforeEach(() => start(2));
 const readMany = () => Promise.all(Array.from({ length: 12 }, (_, key) => values.get(`${key}`)));
 const getAll = () => cluster.settle(readMany());
 
-/** Requests take this long, but pings are answered at once, as by a node with a queue. */
+/** Returns a behaviour in which requests take `ms` but pings are answered at once, as at a node with a backlog. */
 function queueFor(ms: number): Behaviour {
   return (message, node) => {
     const usualMs = node.worksForMs;
@@ -61,7 +61,7 @@ it('a write that takes 200 ms at every node goes to only two nodes', async () =>
 
 it('a write to nodes that are 100 ms away is sent once', async () => {
   await start(100);
-  // These gets earn the budget for a hedge.
+  // These gets fill the hedge budget, so that a hedge would be allowed.
   for (let round = 0; round < 5; round++) await getAll();
   expect((await watch(write)).asked).toHaveLength(1);
 });

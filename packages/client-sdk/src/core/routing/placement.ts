@@ -8,7 +8,7 @@ export interface Owners {
   readonly addresses: readonly string[];
   /** The addresses that are known to lead to replicas of the key, in the same order. */
   readonly replicas: readonly string[];
-  /** The replicas in the data centre of the first address. Each can take its place, if the request needs no fixed coordinator. */
+  /** The replicas in the data centre of the first address. Any of them may serve a request that needs no fixed coordinator. */
   readonly alternatives?: readonly string[] | undefined;
 }
 

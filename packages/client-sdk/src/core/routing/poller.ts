@@ -49,11 +49,11 @@ const answerWithinMs = 5000;
  * A node gets a ping if its answer is this late. The poller leaves a node that ignores the ping for twice this time plus two round trips.
  */
 const pingAfterMs = 500;
-/** A stalled watcher moves at most this often, because a key may lack a majority at every node. */
+/** A stalled watcher changes its node at most once in this time, because a key may be unreadable at every node. */
 const moveEveryMs = 10_000;
-/** A node reads a failed key again each second. So after this time it has found a key that has become readable everywhere. */
+/** A node retries an unreadable key every second. After this time, the node has noticed if the key has become readable again. */
 const rereadMs = 2000;
-/** How many other nodes are asked for an unreadable key, each time that the watcher may move. */
+/** The number of other nodes that one probe asks for an unreadable key. */
 const probedNodes = 2;
 
 interface PollReply {
@@ -82,7 +82,10 @@ export class Poller {
     this.#near = near;
   }
 
-  /** How long the next poll should wait. The poller moves only between two polls. */
+  /**
+   * How long the next poll should wait. The wait is short while a key is unreadable, because the poller changes its node only between
+   * polls.
+   */
   get waitMs(): number {
     return this.#stall === undefined ? pollWaitMs : rereadMs / 2;
   }
@@ -117,7 +120,7 @@ export class Poller {
       }
       const { error } = verdict;
       if (poll.mayRetry?.() === false) throw error;
-      // Another keyspace may have the name now. Only a topology without the name ends the watch.
+      // A new keyspace may now have the same name. So the watch ends only if the topology no longer lists the name.
       if (error.code === 'UNKNOWN_KEYSPACE') gone = route.keyspaceId;
       // One node may not have heard of a new token yet.
       else if (verdict.type === 'refused' || (error.code === 'UNAUTHENTICATED' && ++rejections > 2)) throw error;
@@ -154,8 +157,8 @@ export class Poller {
   }
 
   /**
-   * An unreadable key holds the cursor back, and a move repeats all later changes. So the poller moves only to a node that can read the
-   * key.
+   * Moves to another node if the reply shows a stall. An unreadable key holds the cursor back, so a move repeats all later changes. The
+   * poller therefore moves only to a node that can read the key.
    */
   #heard<Reply extends PollReply>(reply: Reply, route: Route, signal: AbortSignal | undefined): Reply {
     const { stalled, unreadable } = reply;
@@ -175,7 +178,7 @@ export class Poller {
     return reply;
   }
 
-  /** Looks for another node that can read the key. A node drops the watcher of such a probe, because nobody polls it again. */
+  /** Looks for another node that can read the key. The probe's watcher needs no cleanup: a node drops watchers that are not polled. */
   async #probe(key: Uint8Array, route: Route, signal: AbortSignal | undefined): Promise<void> {
     const { ports, peers } = this.#dependencies;
     const stall = this.#stall;

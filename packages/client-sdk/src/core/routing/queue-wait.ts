@@ -24,7 +24,7 @@ export interface QueueWaitTerms {
 }
 
 export class QueueWait {
-  /** In monotonic milliseconds. */
+  /** The moment at which the wait began, in monotonic milliseconds. */
   readonly since: number;
   readonly #ports: QueuePorts;
   readonly #terms: QueueWaitTerms;

@@ -11,8 +11,8 @@ import type { HedgeDependencies, QuickReplicas, WatchedAttempt } from './hedge.t
 import type { Owners } from './placement.ts';
 
 /**
- * The most bytes that an early hedge may send or fetch. A larger value is late at every node, and a second copy only takes the bandwidth
- * of the first.
+ * The most bytes that an early hedge may send or fetch. A larger value is slow at every node, and a hedge would only take bandwidth from
+ * the first attempt.
  */
 const maxHedgedBytes = 64 * 1024;
 /** The extra wait for another data centre. With the usual limit, it covers the three round trips of a strong write, at 600 ms each. */
@@ -90,7 +90,7 @@ function linkWaitMs({ topology }: HedgeDependencies, { request }: WatchedAttempt
   return alternatives.length < replicas.length ? maxLinkWaitMs : 0;
 }
 
-/** The first byte of a large answer may arrive after the hedge has left, so the node checks the size. */
+/** Adds a size limit to a hedged get. The client cannot know yet whether the answer is large, so the node checks the size. */
 function asEarlyHedge(message: Message): Message {
   const isGet = message.type === 'get' || message.type === 'get-siblings';
   return isGet ? { ...message, maxBytes: maxHedgedBytes } : message;

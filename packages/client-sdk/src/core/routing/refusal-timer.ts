@@ -1,7 +1,7 @@
 /** Decides when refused calls fail. One timer ends all calls that were refused since it was set. */
 import type { Timers } from '../transport/ports.ts';
 
-/** The usual delay of a refusal. It is short, because the garbage collector copies calls that wait longer. */
+/** The usual delay before a refused call fails. It is short, because long-lived calls cost the garbage collector more. */
 const usualMs = 20;
 /** The delay for a caller that retries a refused call at once. With a higher value such callers cost less, but get their turn later. */
 const repeatedMs = 250;
@@ -10,7 +10,7 @@ const maxShareOfTimeout = 1 / 8;
 export class RefusalTimer {
   readonly #timers: Timers;
   #next: { readonly at: number; readonly due: Promise<void> } | undefined;
-  /** True while the callers of refused calls react to their errors. */
+  /** True while refused calls are being rejected. A call that is refused during this time counts as an immediate retry. */
   #isFailing = false;
 
   constructor(timers: Timers) {

@@ -32,7 +32,7 @@ import type { Queued } from './send-queue.ts';
 import { onAbort } from './signals.ts';
 import type { WriteClock } from './write-clock.ts';
 
-/** Shared by all requests of a client. */
+/** The dependencies of the driver, which all requests of a client share. */
 export interface RequestDriverDependencies extends HedgeDependencies {
   readonly ports: ClientPorts;
   readonly alarm: Alarm;
@@ -122,8 +122,9 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates, Requ
   }
 
   /**
-   * Under overload, a write waits for a node that refuses it promptly as busy. At a node that is behind, it would end as unknown. After
-   * any other error the write tries all nodes, because the prompt one may never take it.
+   * True for a node that the request should try last. Under overload, a write prefers a node that promptly answers `BUSY` to a node that is
+   * behind, where its outcome would be unknown. After any other error the write tries all nodes, because the prompt node may never accept
+   * it.
    */
   isLastResort(address: string): boolean {
     const { peers, queue } = this.#dependencies;
@@ -185,7 +186,7 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates, Requ
     if (spare !== undefined) this.#send(spare, true);
   }
 
-  /** Checks the deadline twice, because time at busy nodes may postpone it. */
+  /** Fails the request if its deadline has passed. The deadline is checked twice, because crediting time at busy nodes may postpone it. */
   #failIfOver(now: number): void {
     if (this.call.deadline <= now) this.#countBusyTime(false);
     if (this.call.deadline <= now)
@@ -263,7 +264,7 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates, Requ
   unsendable(cause: unknown, { session }: PendingRequest): void {
     this.#outcome.withdrawn(session.address);
     this.#attempts.exclude(session.address);
-    // A node that was asked before may still answer.
+    // An earlier attempt may still be answered, so the request continues while it is in doubt.
     if (this.#outcome.isInDoubt) this.#tryNext();
     else this.#fail(new KvError('NOT_SUPPORTED', `the request cannot be sent: ${messageOf(cause)}`, { cause }));
   }
@@ -363,7 +364,7 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates, Requ
    */
   #retryNeedsMs(code: KvError['code'], { sentAt }: PendingRequest, backoffMs: number): number {
     if (code === 'DISK_FULL') return backoffMs + Math.max(maxHeadStartMs, 2 * (this.#now() - sentAt));
-    // The node has used all the time but its head start. Its deadline was rounded down to a millisecond.
+    // The node has timed out, so only the margin of `headStartMs` is left. The node's deadline was rounded down, hence the extra 1 ms.
     return code === 'TIMEOUT' && this.request.kind === 'write'
       ? headStartMs(this.call.deadline - sentAt) + 1
       : Number.NEGATIVE_INFINITY;
@@ -390,8 +391,8 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates, Requ
   }
 
   /**
-   * The address of a present or former replica leads to one node, which makes a pinned write only once. Any other address may be a
-   * load balancer, where a retry can reach another node.
+   * True if a retry at this address cannot apply a pinned write twice. The address of a present or former replica leads to one node, which
+   * detects the retry. Any other address may be a load balancer, where a retry can reach another node.
    */
   #recognisesRetry(address: string): boolean {
     const { to, rules } = this.request;
@@ -399,7 +400,7 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates, Requ
     return this.#dependencies.topology().ownersNow(to).replicas.includes(address);
   }
 
-  /** While nodes refuse this client as busy, the call's time counts as time in a queue. So a write in doubt can still learn its result. */
+  /** Credits the time during which nodes answer `BUSY` to the call's deadline, so that a write in doubt can still learn its result. */
   #countBusyTime(isBusy: boolean): void {
     const [now, { queue }] = [this.#now(), this.#dependencies];
     if (isBusy) queue.busyAt = now;

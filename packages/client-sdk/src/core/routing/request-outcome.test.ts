@@ -113,7 +113,7 @@ function tryEveryOrder(kind: Kind, maxAttempts: number, events: Event[] = [], st
   if (violation !== undefined)
     throw new Error(`${violation} after ${events.map((event) => event.join(' ')).join(', ')}`);
   steps.add(world.step);
-  // The nodes are alike, so the first attempt needs only one of them.
+  // The nodes are interchangeable, so the first attempt is explored at only one node.
   const nodes = events.length === 0 ? ['a'] : ['a', 'b'];
   for (const event of world.possibleEvents(nodes, maxAttempts))
     tryEveryOrder(kind, maxAttempts, [...events, event], steps);

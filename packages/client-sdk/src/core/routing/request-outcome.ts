@@ -74,7 +74,7 @@ export class RequestOutcome {
     return this.#isStampForgotten && !this.isInDoubt;
   }
 
-  /** An attempt begins to wait for its connection. */
+  /** Records a new attempt, which is still waiting for its connection. */
   began(node: string): void {
     assert(this.finalError === undefined, 'no attempt begins after a final error');
     assert(!this.isTryingAt(node), 'a node has one attempt at a time');
@@ -110,11 +110,11 @@ export class RequestOutcome {
     const { isInDoubt } = this;
     if (isInDoubt && !recognisesRetry) return 'fail';
     const isForgotten = error.code === 'OPERATION_FORGOTTEN' && this.#request.rules?.isStrong === true;
-    // No retry can learn what the key has forgotten.
+    // The key no longer remembers whether the write was applied, so a retry cannot find out.
     if (isForgotten && isInDoubt && !this.isTrying) return 'fail';
     if (error.code === 'WRITE_TOO_OLD' && isInDoubt) return this.#giveUp(error);
     if (ending.type === 'lost' && ending.cause === 'unauthenticated') {
-      // One node may not have heard of a new token yet.
+      // Tolerate one rejection, because a single node may not know a new token yet.
       if (this.#wasUnauthenticated) return this.#giveUp(error);
       this.#wasUnauthenticated = true;
     }
@@ -135,7 +135,7 @@ export class RequestOutcome {
   protected isHarmless(ending: Ending): boolean {
     if (this.#request.kind === 'read' || ending.type === 'refused') return true;
     if (ending.type === 'try-again') return ending.harmless;
-    // A node that refuses a hello does not read the requests behind it.
+    // A node that refuses a hello does not read the requests that follow the hello.
     return ending.cause === 'unauthenticated' || ending.cause === 'other-cluster';
   }
 
@@ -146,7 +146,7 @@ export class RequestOutcome {
     this.#attempts = this.#attempts.filter(({ state }) => state !== 'harmless');
   }
 
-  /** A write waits for its attempts in flight, because only their answers can make its outcome certain. */
+  /** Stops further attempts. A write still waits for its attempts in flight, because only their answers can make its outcome certain. */
   #giveUp(error: KvError): NextStep {
     this.finalError ??= error;
     const mayLearnMore = this.#request.kind === 'write' && this.#attempts.some(({ state }) => state === 'in-flight');

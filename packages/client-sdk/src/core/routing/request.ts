@@ -12,7 +12,7 @@ import type { Destination } from './topology-view.ts';
 export interface Request<Result> {
   readonly kind: 'read' | 'write';
   readonly to: Destination;
-  /** The size of its key and value. */
+  /** The size of the request's key and value, in bytes. */
   readonly bytes: number;
   /** Set for a write to one key. Such writes leave the send queue in call order. */
   readonly key?: Uint8Array;
@@ -58,14 +58,14 @@ export interface Sharing {
 
 export interface RequestProgress {
   readonly history: RequestHistory;
-  /** Until this moment the request has only waited, in a queue or for busy nodes. Infinity unless the request is running. */
+  /** The moment until which the request has only waited, in a queue or for busy nodes. Infinity unless the request is running. */
   readonly waitedUntil: number;
 }
 
 export type Verdict<Result> =
   /** `observed`: a version that exists. All later stamps of this client are higher. */
   | { readonly type: 'settled'; readonly result: Result; readonly observed?: Version | undefined }
-  /** Every other node would refuse too. */
+  /** The refusal is final, because every other node would refuse the request too. */
   | { readonly type: 'refused'; readonly error: KvError }
   /** `harmless`: this attempt certainly changed nothing. */
   | { readonly type: 'try-again'; readonly error: KvError; readonly harmless: boolean };

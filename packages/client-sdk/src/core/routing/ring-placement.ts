@@ -7,7 +7,7 @@ import type { Owners, Place } from './placement.ts';
 /** Any node can coordinate any request, but a request is tried at no more members than this. */
 export const maxMembers = 12;
 
-/** The seeds are tried after the members. @throws RingError if the owners do not form a ring */
+/** Routes each key to its owners on the ring, and tries the seeds after the members. @throws RingError if the owners do not form a ring */
 export const onRing: Place = ({ members, owners: firstOwners, keyspaces }, seeds, home) => {
   const ring = ringOf({ kind: 'equal', servers: members, owners: firstOwners });
   const addressById = new Map(members.map(({ id, address }) => [id, address]));

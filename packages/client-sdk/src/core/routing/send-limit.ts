@@ -2,17 +2,17 @@
  * Adapts the number of requests in flight to what the nodes answer promptly. An overloaded node refuses the rest as `BUSY`.
  */
 
-/** With a higher value a burst reaches full speed sooner, but more of it fails if the nodes are already busy. */
+/** The initial number of requests in flight. A higher value speeds up bursts, but more requests fail if the nodes are already busy. */
 const initialLimit = 64;
 const minLimit = 16;
-/** A higher value is faster with distant nodes, but leaves more writes in doubt when a node is lost. */
+/** The most requests in flight. A higher value is faster with distant nodes, but leaves more writes in doubt when a node is lost. */
 const maxLimit = 1024;
 /** A request is late after this share of its timeout. A higher value keeps more requests in flight if nodes are distant or busy. */
 const lateShare = 0.2;
 
 export class SendLimit {
   #requests = initialLimit;
-  /** The requests that have ended, and those that were late, since the limit was last adjusted. */
+  /** The numbers of ended requests and of late requests since the limit was last adjusted. */
   #ended = 0;
   #late = 0;
   readonly #bounds = new Set<{ readonly ms: number }>();
@@ -30,7 +30,7 @@ export class SendLimit {
     return this.#requests;
   }
 
-  /** Counts requests as late after this many milliseconds too, until the returned function is called. */
+  /** Adds a latency bound: requests that take longer than `ms` count as late, until the returned function is called. */
   boundLatency(ms: number): () => void {
     const bound = { ms };
     this.#bounds.add(bound);

@@ -44,7 +44,7 @@ it('the send queue starts writes in call order, whatever its limit has become', 
   expect([...started]).toEqual(Array.from({ length: calls }, (_, index) => index));
 });
 
-it('reads get a quarter of the limit while unanswered writes use all of it', () => {
+it('the send queue gives reads a quarter of its limit while unanswered writes use the whole limit', () => {
   const time = new VirtualTime();
   const now = (): number => time.now;
   const ports = { clock: time.clock, timers: time, heardAt: now, settledAt: now, outage: () => undefined };

@@ -13,9 +13,11 @@ import { RefusalTimer } from './refusal-timer.ts';
 import type { Request } from './request.ts';
 import { SendLimit } from './send-limit.ts';
 
-/** A higher value is faster for large values and distant nodes, but leaves more writes in doubt when a node is lost. */
+/**
+ * The most bytes in flight. A higher value is faster for large values and distant nodes, but leaves more writes in doubt if a node is lost.
+ */
 export const maxBytesInFlight: number = 7 * 1024 * 1024;
-/** Reads may use this share of the limit even while writes use all of it: a backup holds up only writes. */
+/** Reads may use this fraction of the limit even while writes use all of it, because a running backup delays only writes. */
 const readShare = 0.25;
 /** Limits the memory of waiting requests, because a program can make more calls than fit in memory. */
 const maxWaitingBytes = 256 * 1024 * 1024;
@@ -23,8 +25,8 @@ const maxWaitingBytes = 256 * 1024 * 1024;
 const overheadBytes = 2048;
 
 /**
- * An option for `@kv/collections`: the patience of a call that has the default timeout, in milliseconds. A transaction
- * must be shed like a call with an explicit timeout, but such a timeout could end its commit with an unknown outcome.
+ * An option for `@kv/collections`: the longest backlog, in milliseconds, that a call with the default timeout accepts. Under overload a
+ * transaction must be refused like a call with an explicit timeout, but such a timeout could end its commit with an unknown outcome.
  */
 const patience: unique symbol = Symbol.for('kv.maxBacklogMs');
 
@@ -42,7 +44,7 @@ export interface Queued {
   readonly call: CallContext;
   /** Called when the queue admits the request. {@link SendQueue.left} must follow when it ends, unless it is taken back. */
   begin(): void;
-  /** Called in place of `begin`: QUEUE_FULL, BUSY, UNREACHABLE, TIMEOUT, ABORTED or CLOSED. */
+  /** Called instead of `begin` if the request fails in the queue, with QUEUE_FULL, BUSY, UNREACHABLE, TIMEOUT, ABORTED or CLOSED. */
   refuse(error: KvError): void;
 }
 
@@ -52,7 +54,7 @@ export interface Shares {
   hasRoomFor(keyspace: string, key: Key): boolean;
   /** True if a new request may start within its share. */
   admits(queued: Queued): boolean;
-  /** Returns a waiting request that may start within the share of this request. */
+  /** Returns a waiting request that has the same share as `beside`, and may now start. */
   next(beside: Queued): QueueWait | undefined;
   /** Records that a request waits, until the returned function is called. */
   waits(queued: Queued, wait: QueueWait): () => void;
@@ -75,7 +77,7 @@ export class SendQueue {
   readonly #ports: QueuePorts;
   readonly #shares: Shares | undefined;
   readonly #waiting = { read: new WaitQueue<QueueWait>(), write: new WaitQueue<QueueWait>() };
-  /** The requests that a node has refused. They go before the others of their kind. */
+  /** The requests that returned to the queue after a busy node refused them. They start before other waiting requests of their kind. */
   readonly #takenBack = { read: new WaitQueue<QueueWait>(), write: new WaitQueue<QueueWait>() };
   #lastLetIn: Kind = 'write';
   #waitingBytes = 0;
@@ -121,8 +123,8 @@ export class SendQueue {
   }
 
   /**
-   * Records that a busy node has refused an admitted request. If too many are in flight, the request waits here again, where that
-   * costs the nodes nothing.
+   * Records that a busy node has refused an admitted request. If too many requests are in flight, the request returns to this queue,
+   * where waiting puts no load on the nodes.
    * @param suspend called first if the request is taken back
    */
   takesBack(queued: Queued, sentAt: number, suspend: () => void): boolean {
@@ -140,7 +142,7 @@ export class SendQueue {
   /**
    * Records the result of a write. {@link writeMs} is the quicker of the last two writes that did not overlap. A stall delays all writes
    * in flight, but says nothing about the next ones.
-   * @param quickestMs the shortest round trip to any node, which takes the place of the write before the first
+   * @param quickestMs the shortest round trip to any node. For the first write, it substitutes for the duration of the previous write
    */
   wrote(sentAt: number, now: number, quickestMs: number): void {
     if (sentAt < this.#lastWriteAt) return;
@@ -196,7 +198,7 @@ export class SendQueue {
     queued.begin();
   }
 
-  /** Admits waiting requests up to the common limit, and up to the share of this request. */
+  /** Admits waiting requests while the common limit, or the share of the request `beside`, has room. */
   #letIn(beside: Queued): void {
     if (this.#isLettingIn) return;
     this.#isLettingIn = true;

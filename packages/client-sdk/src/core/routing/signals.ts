@@ -12,7 +12,7 @@ interface Listener {
 const listeners = new WeakMap<AbortSignal, Listener>();
 const nothingToForget = (): void => undefined;
 
-/** Calls `run` once the signal aborts. Returns a function that forgets `run`. */
+/** Calls `run` once the signal aborts. Returns a function that unregisters `run`. */
 export function onAbort(signal: AbortSignal | undefined, run: () => void): () => void {
   if (signal === undefined) return nothingToForget;
   const listener = listeners.get(signal) ?? listen(signal);

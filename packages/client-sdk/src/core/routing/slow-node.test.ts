@@ -23,11 +23,11 @@ it('a node that answers slowly gets few of the requests for its keys', async () 
   expect(await shareOfFirst(20)).toBeLessThan(0.1);
 });
 
-it('a node that is only a little slower keeps its keys', async () => {
+it('a node that is only a little slower still gets the requests for its keys', async () => {
   expect(await shareOfFirst(4)).toBeGreaterThan(0.3);
 });
 
-it('a slow node keeps its keys if the other replicas are in another data centre', async () => {
+it('a slow node still gets the requests for its keys if the other replicas are in another data centre', async () => {
   expect(await shareOfFirst(90, ['east', 'west', 'west'])).toBeGreaterThan(0.25);
 });
 
@@ -58,7 +58,7 @@ it('a node that refuses at once attracts no requests for the keys of other nodes
   expect(cluster.node(0).got('get').length).toBeLessThan(70);
 });
 
-describe('beside a frozen node', () => {
+describe('with one frozen node', () => {
   /** The client has used all nodes. `first` is the node that the key `a` goes to. */
   async function warmUp(centres: readonly string[] = []) {
     const cluster = new FakeCluster();
@@ -83,7 +83,7 @@ describe('beside a frozen node', () => {
     expect(await tookMs(Promise.all(Array.from({ length: 90 }, (_, key) => values.get(`${key}`))))).toBeLessThan(40);
   });
 
-  it('gets leave the node within 250 ms, although all nodes have lately taken 800 ms', async () => {
+  it('gets fail over from the frozen node within 250 ms, although all nodes have lately taken 800 ms', async () => {
     const { cluster, values, first, tookMs } = await warmUp();
     const burst = () => Promise.all(Array.from({ length: 90 }, (_, key) => values.get(`${key}`)));
     const blocked = burst();
@@ -96,7 +96,7 @@ describe('beside a frozen node', () => {
     expect(await tookMs(burst())).toBeLessThan(250);
   });
 
-  it('a put is hedged with the same version, and the next put avoids the node', async () => {
+  it('a put is hedged with the same version, and the next put avoids the frozen node', async () => {
     const { cluster, values, first, tookMs } = await warmUp();
     first.behaviour = () => 'silence';
     expect(await tookMs(values.set('a', 1))).toBeLessThan(20);
@@ -112,7 +112,7 @@ describe('beside a frozen node', () => {
     expect(await cluster.failure(values.set('a', 1, { timeoutMs: 500 }))).toMatchObject({ outcome: 'unknown' });
   });
 
-  it('no put hedges early after BUSY, but a get does', async () => {
+  it('after BUSY, a get hedges early but a put does not', async () => {
     const { cluster, values, first, tookMs } = await warmUp();
     const serve = first.behaviour;
     let refusals = 1;
@@ -185,14 +185,14 @@ describe('beside a frozen node', () => {
     expect([await tookMs(values.get('a')), senders]).toEqual([42, [first.name]]);
   });
 
-  it('a get of a large value still leaves the node', async () => {
+  it('a get of a large value still fails over from the frozen node', async () => {
     const { cluster, values, first, tookMs } = await warmUp();
     holdLargeValue(cluster);
     first.isDumb = true;
     expect(await tookMs(values.get('a'))).toBeLessThan(100);
   });
 
-  it('no get hedges early to another data centre', async () => {
+  it('a get does not hedge early to another data centre', async () => {
     const { cluster, values, first, tookMs } = await warmUp(['east', 'west', 'south']);
     cluster.everywhere(found(cluster, 'application/json', Uint8Array.of(49)));
     first.worksForMs = 60;

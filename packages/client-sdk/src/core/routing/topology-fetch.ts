@@ -17,9 +17,9 @@ export interface TopologyFetchDependencies {
 export interface FetchOptions {
   /** The time limit for the answer and for a new link. It applies only if it is longer than the default. */
   readonly withinMs?: number | undefined;
-  /** True makes the node consult a majority of the voters first. */
+  /** If true, the node consults a majority of the voters before it answers. */
   readonly ofVoters?: boolean;
-  /** True also asks for the copies by data centre, and for the keyspaces that keep their changes. */
+  /** If true, the answer also includes the copies per data centre, and says which keyspaces keep their changes. */
   readonly spread?: boolean;
 }
 
@@ -34,7 +34,7 @@ const suspectAfterMs = 75;
 /** No keyspace has this id. A node asks the voters before it serves a request for a keyspace that it does not know. */
 const noKeyspaceId = 2 ** 32 - 1;
 
-/** The client learns the topology before this resolves. Never rejects. */
+/** Fetches the topology from one node, and passes it to `learn` before resolving. Never rejects. */
 export async function fetchTopology(
   dependencies: TopologyFetchDependencies,
   address: string,

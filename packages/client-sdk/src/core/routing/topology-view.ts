@@ -7,7 +7,7 @@ import { KvError } from '../values/errors.ts';
 import type { NameOf } from '../values/receipt.ts';
 import type { Owners, Placement } from './placement.ts';
 
-/** The cluster as the client last heard of it. */
+/** Describes the cluster, according to the latest topology that the client has. */
 export interface ClusterInfo {
   readonly id: string;
   /** Increases with every change of the topology. */
@@ -16,7 +16,7 @@ export interface ClusterInfo {
   readonly keyspaces: readonly KeyspaceInfo[];
 }
 
-/** A keyspace as the client last heard of it. */
+/** Describes a keyspace, according to the latest topology that the client has. */
 export interface KeyspaceInfo extends Omit<TopologyKeyspace, 'id' | 'since' | 'ttlMs'> {
   /** The default time to live of values, in milliseconds; 0: for ever. */
   readonly ttlMs: number;
@@ -82,7 +82,7 @@ export class TopologyView {
     return this.#keyspaces.find((keyspace) => keyspace.name === name)?.id;
   }
 
-  /** True if the keyspace is read in one data centre, so that another one may have older states. */
+  /** True if the keyspace has a local read level, so that a read in another data centre may return older states. */
   readsLocally(keyspaceId: number): boolean {
     return this.#keyspaces.some(({ id, readLevel }) => id === keyspaceId && readLevel.startsWith('local'));
   }

@@ -58,7 +58,7 @@ describe('WriteClock', () => {
     expect(clock.deadlineAfter(1000)).toBe(cluster() - 9000 + 5 + 1000);
   });
 
-  it('leaves deadlines to the nodes after its machine slept, and adds the sleep to its stamps', () => {
+  it('lets the nodes set deadlines after the machine slept, and advances its stamps by the time asleep', () => {
     const slept = { wallMs: 1e12, monotonicMs: 500 };
     const clock = new WriteClock({ wallMs: () => slept.wallMs, monotonicMs: () => slept.monotonicMs }, () => actor);
     clock.heard({ ms: 2e12, counter: 0 }, told(2e12));

@@ -35,14 +35,14 @@ export class WriteClock {
   readonly #newActor: () => string;
   #actor: string;
   #hlc = new HybridLogicalClock();
-  /** The highest stamp of a version that exists. */
+  /** The highest stamp of any stored version that the client has observed. */
   #observed: Stamp = zeroStamp;
-  /** When a node first refused a stamp since the last answer that knew `#observed`, in monotonic milliseconds. */
+  /** The moment of the first refused stamp since a node last showed that it knows `#observed`, in monotonic milliseconds. */
   #unknownSince: number | undefined;
   /** The stamp of the latest answer. */
   #heard: Stamp = zeroStamp;
   #lastAnswerHadClock = false;
-  /** True after a refusal that carried no clock to correct the estimate. Stamps then follow those of the nodes alone. */
+  /** True after a refusal that carried no clock to correct the estimate. New stamps then derive only from the nodes' stamps. */
   #isEstimateRefused = false;
   /** The latest clock that a node reported. */
   #node: HeardClock | undefined;
@@ -71,7 +71,7 @@ export class WriteClock {
     if (clock === undefined) return;
     this.#isEstimateRefused = false;
     const { ms, ageMs } = clock;
-    // The answer may have been delayed. The earlier estimate corrects it, by at most the round trip.
+    // The answer may have been delayed in transit. The previous estimate corrects its clock reading, by at most one round trip.
     const known = this.#knownMs();
     const nodeMs = Math.min(Math.max(ms, known ?? ms), ms + ageMs);
     this.#node = { nodeMs, ...this.#ownClocks() };
@@ -104,7 +104,7 @@ export class WriteClock {
   refusedAsAhead(): void {
     const now = this.#clock.monotonicMs();
     this.#unknownSince ??= now;
-    // The only member that had the version may be gone for good, and then every write would be refused.
+    // Forget the observed version. The only member that had it may be gone for good, and then nodes would refuse every write.
     if (now - this.#unknownSince >= maxUnknownMs) this.#observed = zeroStamp;
     this.#isEstimateRefused = !this.#lastAnswerHadClock;
     const lowest = later(this.#observed, this.#heard);

@@ -13,9 +13,9 @@ export interface CallReport {
 }
 
 export interface NodeReport {
-  /** `host:port`. */
+  /** The address of the node, as `host:port`. */
   readonly address: string;
-  /** Undefined if no member has this address. */
+  /** The name of the member. Undefined if no member has this address. */
   readonly name: string | undefined;
 }
 
@@ -44,7 +44,7 @@ export class Observers {
     return () => void this.#added.delete(added);
   }
 
-  /** Calls each observer in a microtask. If one throws, that is an unhandled rejection, and no call fails. */
+  /** Calls each observer in a microtask. An observer that throws causes an unhandled rejection, but does not make the call fail. */
   notify<Event extends keyof Observer>(event: Event, report: Reports[Event]): void {
     for (const { observer } of this.#added) {
       if (!observer[event]) continue;

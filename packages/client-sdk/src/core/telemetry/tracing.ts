@@ -16,7 +16,7 @@ export interface Span {
   end(): void;
 }
 
-/** `SpanKind.CLIENT` and `SpanStatusCode.ERROR`. */
+/** The numeric values of OpenTelemetry's `SpanKind.CLIENT` and `SpanStatusCode.ERROR`. */
 const client = 2;
 const failed = 2;
 

@@ -160,7 +160,7 @@ describe.each(['dropped', undefined] as const)('a tunnel, while dials to other a
     expect(cluster.time.now - from).toBeLessThan(300);
   });
 
-  it('reports that a keyspace does not exist through a node that checks rights', async () => {
+  it('reports that a keyspace does not exist, even if the node checks access rights', async () => {
     cluster.node(0).checksRights = true;
     expect((await cluster.failure(kv.keyspace('none').get('a'))).code).toBe('UNKNOWN_KEYSPACE');
   });
@@ -183,7 +183,7 @@ describe.each(['dropped', undefined] as const)('a tunnel, while dials to other a
     ).toEqual([undefined]);
   });
 
-  it('is abandoned once the members are reachable', async () => {
+  it('is no longer used once the members are directly reachable', async () => {
     await useAllNodes(kv);
     cluster.route = (address) => cluster.nodes.find((node) => node.address === address);
     await cluster.time.pass(5000);

@@ -22,21 +22,21 @@ export type PeerState = 'new' | 'up' | 'down' | 'unreached';
 export type PeerCondition = 'ready' | 'busy' | 'behind' | 'failed';
 
 export interface PeerHandlers extends Pick<SessionHandlers, 'Speed'> {
-  /** A frame has arrived in this session. */
+  /** Called when a frame has arrived in this session. */
   heard(session: Session, ...frame: Parameters<SessionHandlers['heard']>): void;
   /** Throws when the node at this address is not a member of the cluster. */
   checkHello(theirs: Hello, address: string): void;
   /** Makes the hello that opens a session with the node at this address. */
   hello(address: string): Hello;
-  /** A node was unreachable or lost, so the topology may be stale. */
+  /** Called when a node was unreachable or lost, which suggests that the topology is stale. */
   lost(): void;
-  /** Requests avoid this node from now on, for this reason. Without a reason, the node answers again. */
+  /** Called with a reason when requests begin to avoid this node, and without a reason when the node answers again. */
   avoided(address: string, reason: string | undefined): void;
 }
 
-/** How long a lost node is tried last before it is dialled again. It may be back soon. */
+/** A lost node ranks last for this long, and is then dialled again. The time is short, because the node may be back soon. */
 const avoidLostForMs = 1000;
-/** How long a silent node is tried last, unless it answers, before its link is checked again. */
+/** A silent node ranks last for this long, unless it answers earlier. Then its link is checked again. */
 const avoidSilentForMs = 5000;
 /**
  * The first and the longest pause between dials to an address that was never reached. Longer pauses delay the use of a node that starts
@@ -57,17 +57,17 @@ const bytesPerMs = 1000;
 /** A silent link that is being checked. */
 interface LinkCheck {
   readonly suspect: Session;
-  /** The `heardAt` of the suspect when the check began. */
+  /** The `heardAt` of the suspect session when the check began. */
   readonly heardAt: number;
   readonly timer: Timer;
   spare?: Session;
 }
 
-/** All moments are in monotonic milliseconds. */
+/** The state and the session of one address. All moments are in monotonic milliseconds. */
 export class Peer {
   readonly address: string;
   state: PeerState = 'new';
-  /** The session that gets new requests. The measurements of a node end with it, because the node may have restarted. */
+  /** The session that gets new requests. A new session starts with no latency measurements, because the node may have restarted. */
   session: Session | undefined;
   /** True if the last node that answered at this address belongs to another cluster. */
   isForeign = false;
@@ -76,7 +76,7 @@ export class Peer {
   readonly #ports: ClientPorts;
   readonly #handlers: PeerHandlers;
   readonly #connected: Set<Peer>;
-  /** Sessions with an invalid token. They get no new requests, and close once all are answered. */
+  /** The sessions whose token is no longer valid. They get no new requests, and close once all their requests are answered. */
   readonly #outdated = new Set<Session>();
   #check: LinkCheck | undefined;
   /** The last session that took the place of a silent one. */
@@ -113,7 +113,7 @@ export class Peer {
     return now - this.busyAt < overloadedForMs ? 'busy' : 'ready';
   }
 
-  /** Undefined for a node that has failed, or has no session. */
+  /** Returns the measured speed for this kind of request. Undefined for a node that has failed, or has no session. */
   speedAt(kind: RequestKind): ReplicaSpeed | undefined {
     return this.hasFailed ? undefined : this.session?.speedAt(kind);
   }
@@ -242,7 +242,8 @@ export class Peer {
     const check = this.#check;
     if (check?.spare === session) {
       this.#check = undefined;
-      // The node behind the suspect link is gone. It may have received the requests on that link, so they must not get this harmless cause.
+      // The old node is gone, but may have received the requests on the suspect link. So they must not get the harmless cause
+      // `other-cluster`.
       if (cause === 'other-cluster') check.suspect.close(reason);
       return;
     }

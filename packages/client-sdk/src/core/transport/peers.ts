@@ -4,7 +4,7 @@ import { Peer, type PeerHandlers } from './peer.ts';
 import type { ClientPorts } from './ports.ts';
 import type { Session } from './session.ts';
 
-/** Silence for this long counts as an outage. An overloaded node answers sooner, at least with a refusal or to a ping. */
+/** If all nodes are silent this long, the client assumes an outage. Even an overloaded node sends a refusal or answers a ping sooner. */
 const outageAfterMs = 2000;
 
 export class Peers {

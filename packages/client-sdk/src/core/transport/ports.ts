@@ -11,7 +11,7 @@ export interface Clock {
 }
 
 export interface Timer {
-  /** After this, the callback is not called any more. */
+  /** Cancels the timer, so that its callback is never called. */
   cancel(): void;
 }
 
@@ -26,15 +26,15 @@ export interface Timers {
 export interface Random {
   /** A number in [0, 1). */
   next(): number;
-  /** These bytes must be unique to this client, because they identify its writes. */
+  /** Returns random bytes. They must be unique to this client, because they identify its writes. */
   bytes(count: number): Uint8Array;
 }
 
 export interface LinkHandlers {
-  /** The link is ready for `send`. Called at most once. */
+  /** Called at most once, when the link is ready for `send`. */
   opened(): void;
   received(chunk: Uint8Array): void;
-  /** Called once, also when the link could not be made, but not after `close`. */
+  /** Called once when the link ends or cannot be opened. It is not called after `close`. */
   closed(reason: string): void;
 }
 
@@ -48,8 +48,8 @@ export interface Link {
   /** True while the link waits for DNS. */
   readonly isResolving?: boolean;
   /**
-   * Only after `opened`. @param atOnce true writes the frame now, instead of with the others of this turn of the event
-   * loop
+   * Sends a frame. Call it only after `opened`.
+   * @param atOnce if true, the frame is written now, and not with the other frames at the end of this turn of the event loop
    */
   send(frame: Uint8Array, atOnce?: boolean): void;
   close(): void;
@@ -57,7 +57,7 @@ export interface Link {
 
 export interface Transport {
   /**
-   * Handlers are never called synchronously.
+   * Opens a link to this address. Handlers are never called synchronously.
    * @param tls undefined for plain text; otherwise the link must be encrypted, or fail
    */
   open(address: string, handlers: LinkHandlers, tls?: () => TlsOptions): Link;

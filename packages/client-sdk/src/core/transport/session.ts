@@ -50,7 +50,7 @@ export interface SessionHandlers {
    * @param clock undefined if the node has no trusted time yet
    */
   heard(header: FrameHeader, clock: NodeClock | undefined): void;
-  /** The session's token is no longer valid. It must get no new requests, and closes once all are answered. */
+  /** Called when the session's token is no longer valid. The session must get no new requests, and closes once all are answered. */
   outdated(): void;
   /** Called once, before the pending requests are notified. */
   closed(reason: string, cause: LossCause | undefined): void;
@@ -66,15 +66,13 @@ export interface RequestHeader extends FrameHeader {
  * none of them once the request is forgotten.
  */
 export interface Waiter {
-  /**
-   * Called just before the request is sent. So the message is fresh, and a request without this call was never sent.
-   */
+  /** Returns the message, just before the request is sent. If this was never called for a request, the request was never sent. */
   message(pending: PendingRequest): Message;
-  /** Called right after `message`. */
+  /** Returns the header of the request. Called right after `message`. */
   header(operationId: number): RequestHeader;
   answered(frame: Frame, pending: PendingRequest): void;
   lost(reason: string, cause: LossCause | undefined, pending: PendingRequest): void;
-  /** The request cannot be written as a frame: nothing was sent. */
+  /** Called if the request cannot be encoded as a frame. Nothing was sent. */
   unsendable(error: unknown, pending: PendingRequest): void;
 }
 
@@ -87,17 +85,18 @@ const windowBytes = 7 * 1024 * 1024;
 /** The bytes that a request is charged in the window, beside its frame. */
 const overheadBytes = 512;
 
-/** A write takes several iterations of a node's event loop. Where a ping waits longer than this, a write waits for seconds. */
+/** A node is behind if a ping waits longer than this. A write needs several turns of the node's event loop, and would wait for seconds. */
 const maxPingWaitMs = 500;
 
 /**
- * A node answers every request by its deadline, even an abandoned one. A paused node resumes where it stopped, so it gets this much more.
+ * The extra time after its deadline before an abandoned request is overdue. A node answers every request by its deadline, even an abandoned
+ * request, but a paused node answers only once it resumes.
  */
 const graceMs = 10_000;
 
 /** How long a node may take to accept a link and to say hello, unless `connect` has more time. */
 export const defaultGreetingMs = 2000;
-/** A WebSocket may cross a mobile network. And after many failures, browsers delay a new one by up to five seconds. */
+/** The greeting time for a WebSocket is longer. It may cross a mobile network, and browsers delay it by up to 5 s after many failures. */
 const webSocketGreetingMs = 10_000;
 
 export function greetingMsAt(address: string): number {
@@ -124,11 +123,11 @@ export class Session {
   readonly address: string;
   /** The send time of the most recently answered request. A ping does not count, because it skips the node's queue. */
   lastAnswered = 0;
-  /** True if the last bytes have completed no frame. */
+  /** True while a frame is arriving: the latest bytes have not completed any frame. */
   isMidFrame = false;
   readonly #handlers: SessionHandlers;
   readonly #link: Link;
-  /** A client trusts its node, so a long frame gets all its memory at once. */
+  /** The client trusts its node, so the decoder allocates the whole announced length of a frame at once. */
   readonly #decoder = new FrameDecoder(undefined, Infinity);
   readonly #greeting: Timer;
   /** Requests that were sent and not answered. */
@@ -209,7 +208,7 @@ export class Session {
     return this.#quickestMs;
   }
 
-  /** How long even a ping has lately waited at the node, because the node lacks processor time. */
+  /** The recent latency of a ping beyond the network round trip. It shows that the node lacks processor time. */
   get delayMs(): number {
     return Math.max(0, this.#lagMs - this.distanceMs);
   }
@@ -386,7 +385,7 @@ export class Session {
     if (message.type !== 'hello') throw new Error(`needed a hello first, got ${message.type}`);
     if (releaseOf(message) < oldestRelease) return this.#lose(tooOld, 'too-old');
     this.#handlers.checkHello(message);
-    // The handler has closed a spare link that is not needed any more.
+    // The handler may have closed this session, if it is a spare link that is no longer needed.
     if (this.#state === 'closed') return;
     this.#greeting.cancel();
     this.#state = 'open';
@@ -412,7 +411,7 @@ export interface PendingRequest {
   readonly session: Session;
   /** Undefined once the request is abandoned. */
   waiter: Waiter | undefined;
-  /** 0 until the request is sent. The fields below are set then too. */
+  /** Identifies the request in its session. It is 0 until the request is sent, which also sets the fields below. */
   operationId: number;
   /** The bytes that the request takes of the window. */
   bytes: number;

@@ -14,7 +14,7 @@ describe('parseTarget', () => {
     ['kv://a/?timeout=250', ['a:7400'], 250],
     ['kv://a?timeout=5s', ['a:7400'], 5000],
     ['kv://a?timeout=2m', ['a:7400'], 120_000],
-  ])('%s', (text, nodes, timeoutMs) => {
+  ])('returns the nodes and the timeout of %s', (text, nodes, timeoutMs) => {
     expect(parseTarget(text)).toEqual({ nodes, timeoutMs });
   });
 
@@ -70,7 +70,7 @@ describe('parseTarget', () => {
     [{ token: 'kv_abcdefgh_x' }, 'a token needs an encrypted connection'],
     [{ token: 'secret', tls: true }, 'token must be the whole kv_ token'],
     [{ password: 'x' }, 'did you mean token?'],
-  ])('refuses %j with advice', (options, message) => {
+  ])('refuses %j with a message that says how to correct it', (options, message) => {
     expect(() => parseTarget({ nodes: ['a'], ...options })).toThrow(message);
   });
 

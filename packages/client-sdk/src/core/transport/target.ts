@@ -12,12 +12,12 @@ import { isWebSocketUrl, readWebSocketUrl } from './web-socket-url.ts';
 
 export interface ConnectOptions {
   /**
-   * `host:port` of some nodes; the others are learnt from them. A missing port is 7400. Or URLs with `ws://` or `wss://`: then the
-   * client speaks WebSocket, and only to these.
+   * The `host:port` of some nodes, from which the client learns the other nodes. The default port is 7400. With `ws://` or `wss://` URLs
+   * instead, the client speaks WebSocket, and only to these URLs.
    */
   readonly nodes: readonly string[];
   /**
-   * The client's own data centre. It uses another one only from when all nodes there fail until they have caught up. In a URL:
+   * The client's own data centre. If all nodes there fail, the client uses another data centre until they have caught up. In a URL:
    * `?data-centre=berlin`. Not for WebSockets. Default: the data centre of the first of `nodes`.
    */
   readonly dataCentre?: string | undefined;
@@ -48,7 +48,7 @@ export interface Target {
   readonly dataCentre?: string;
   /** Undefined if the caller gave no timeout. */
   readonly timeoutMs: number | undefined;
-  /** If undefined, only `wss://` is encrypted. */
+  /** Returns the TLS options for a new connection. If undefined, only `wss://` connections are encrypted. */
   readonly tls?: (() => TlsOptions) | undefined;
   /** Undefined if a certificate identifies the client, or the cluster needs no credentials. */
   readonly token?: (() => string) | undefined;

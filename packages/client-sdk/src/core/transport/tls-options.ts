@@ -3,7 +3,7 @@ import { KvError } from '../values/errors.ts';
 import { checkOptions, optionNames, wrongType } from '../values/option-names.ts';
 
 export interface TlsOptions {
-  /** Certificates of the CAs that may have signed those of the nodes, in place of the CAs that this system trusts. */
+  /** The certificates of the CAs to trust for the nodes' certificates. They replace the CAs that this system trusts. */
   readonly ca?: string | Uint8Array | undefined;
   /** The client's certificate, for mutual TLS. */
   readonly certificate?: string | Uint8Array | undefined;

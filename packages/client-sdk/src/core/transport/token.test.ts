@@ -45,7 +45,7 @@ describe('a token', () => {
     expect(cluster.time.pending).toBe(0);
   });
 
-  it('that was revoked makes calls fail soon with UNAUTHENTICATED', async () => {
+  it('makes calls fail soon with UNAUTHENTICATED once it is revoked', async () => {
     cluster.tokens = new Set();
     const startedAt = cluster.time.now;
     for (const call of [values.set('a', 1), values.set('b', 1)]) {
@@ -59,7 +59,7 @@ describe('a token', () => {
     expect(cluster.time.now - startedAt).toBeLessThan(500);
   });
 
-  it('that one node does not know yet works at the other nodes', async () => {
+  it('works at the other nodes if one node does not know it yet', async () => {
     cluster.node(1).isBehind = true;
     cluster.stop(cluster.node(1));
     cluster.node(1).isUp = true;
@@ -67,7 +67,7 @@ describe('a token', () => {
     for (let key = 0; key < 10; key += 1) await cluster.settle(values.set(`${key}`, key));
   });
 
-  it('that is invalid makes connect fail with the address and the reason', async () => {
+  it('makes connect fail with the address and the reason if it is invalid', async () => {
     token = second;
     await expect(connect()).rejects.toMatchObject({
       code: 'UNAUTHENTICATED',
@@ -85,7 +85,7 @@ describe('a token', () => {
     expect(elsewhere.received).toEqual([]);
   });
 
-  it('that lacks a right fails with FORBIDDEN without a retry', async () => {
+  it('makes a call fail with FORBIDDEN, without a retry, if it lacks the permission', async () => {
     cluster.everywhere(refuse('FORBIDDEN'));
     const before = cluster.nodes.flatMap((node) => node.got('put')).length;
     expect(await cluster.failure(values.set('a', 1))).toMatchObject({ code: 'FORBIDDEN', outcome: 'rejected' });

@@ -9,6 +9,6 @@ export function toBase64url(bytes: Uint8Array): string {
 export function fromBase64url(text: string): Uint8Array | undefined {
   if (!/^[\w-]*$/.test(text) || text.length % 4 === 1) return undefined;
   const bytes = Uint8Array.from(atob(text.replaceAll('-', '+').replaceAll('_', '/')), (each) => each.charCodeAt(0));
-  // `atob` ignores the spare bits of the last digit.
+  // `atob` ignores the spare bits of the last digit, so encode the bytes again to detect non-canonical text.
   return toBase64url(bytes) === text ? bytes : undefined;
 }

@@ -41,7 +41,7 @@ function parseCondition(ifMatch: string, name: string): Version {
     return parseVersion(String(ifMatch));
   } catch (error) {
     if (!(error instanceof QuorumError)) throw error;
-    // The text is not quoted: callers mistake ifMatch for the value that they expect.
+    // The message does not quote the text, because callers may pass a secret value as `ifMatch` by mistake.
     throw new KvError('INVALID_CONDITION', `${name} must be the version of an entry, of the form <16 hex>-<32 hex>`);
   }
 }

@@ -5,7 +5,7 @@ import type { Key } from './key.ts';
 import type { Receipt } from './receipt.ts';
 import type { Sibling } from './siblings.ts';
 
-/** Frozen: programs compare these codes. Add, never rename. docs/reference/client-errors.md explains each one. */
+/** The error codes. Programs compare them, so codes may be added but never renamed. docs/reference/client-errors.md explains each code. */
 export type KvErrorCode =
   | 'INVALID_TARGET'
   | 'INVALID_OPTION'
@@ -94,7 +94,7 @@ export class KvError extends Error {
   readonly code: KvErrorCode;
   /** True if the same call may succeed later. */
   readonly retryable: boolean;
-  /** Only writes have it: `rejected` if nothing was stored, `unknown` if it may have been, `applied` with `SUM_UNKNOWN`. */
+  /** The outcome of a write: `rejected` if nothing was stored, `unknown` if it may have been stored, `applied` with `SUM_UNKNOWN`. */
   readonly outcome: 'rejected' | 'unknown' | 'applied' | undefined;
   /** The answer of each replica, if a coordinator contacted them. */
   readonly receipt: Receipt | undefined;
@@ -108,7 +108,7 @@ export class KvError extends Error {
   readonly version: string | undefined;
   /** The unresolved values, in the order of their versions. */
   declare readonly siblings: readonly Sibling<unknown>[] | undefined;
-  /** Pass it to the `set` that replaces the siblings. */
+  /** Pass this context to the `set` that replaces the siblings. */
   readonly context: string | undefined;
   /** After `setMany` and similar calls: the outcome of each key, in the order of the keys. */
   declare readonly outcomes: readonly Outcome<unknown>[] | undefined;
@@ -137,7 +137,7 @@ export class KvError extends Error {
     if (raw !== undefined || siblings !== undefined || outcomes !== undefined)
       Object.defineProperties(this, { raw: hidden(raw), siblings: hidden(siblings), outcomes: hidden(outcomes) });
     if (cause === undefined) return;
-    // `console.log` prints every cause except a getter, and the issues of a schema may hold the value.
+    // `console.log` prints a `cause` unless it is a getter, and the issues of a schema may contain the value.
     Object.defineProperty(
       this,
       'cause',
@@ -180,7 +180,7 @@ export function atCaller<Thrown>(error: Thrown, outcome?: 'rejected'): Thrown | 
   return new KvError(code, message, details);
 }
 
-/** The copy of {@link shedError}. A stack trace would cost more than the rest of the refusal. */
+/** Returns a copy of {@link shedError} without a stack trace, which would cost more than the rest of the refusal. */
 function withoutStack(outcome: 'rejected' | undefined): KvError {
   const limit: unknown = Reflect.get(Error, 'stackTraceLimit');
   // Unlike an assignment, this does not throw where `Error` is frozen.

@@ -36,7 +36,7 @@ export function parseExactly(text: string, bigint: boolean): unknown {
   return quoted.length === text.length ? rounded : withBigInts(rounded, JSON.parse(quoted));
 }
 
-/** A large number that JavaScript itself wrote is read back as that number. @throws RangeError */
+/** True if the digits become a BigInt. Without `bigint`, a large number that JavaScript itself wrote stays a number. @throws RangeError */
 function needsBigInt(digits: string, bigint: boolean): boolean {
   const number = Number(digits);
   if (!Number.isFinite(number)) throw new RangeError('a number is too large');

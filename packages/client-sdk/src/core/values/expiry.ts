@@ -3,7 +3,7 @@ import { KvError } from './errors.ts';
 import { wrongNumber } from './option-names.ts';
 import type { ExpiryOptions } from './options.ts';
 
-/** March 1973. A time up to the year 5138 is below this limit if it is given in seconds by mistake. */
+/** The earliest plausible deadline: March 1973. Any time up to the year 5138 falls below it if it is given in seconds by mistake. */
 const earliestDeadlineMs = 1e11;
 const yearMs = 365 * 86_400_000;
 
@@ -12,7 +12,7 @@ export function checkedTtl(ttlMs: number): number {
   if (!(Number.isInteger(ttlMs) && ttlMs >= 0 && ttlMs < 2 ** 48)) {
     throw wrongNumber('a time to live must be a whole number from 1 to 2^48-1 ms, or 0 for ever', ttlMs, 'INVALID_TTL');
   }
-  // As timestamps, these numbers are the dates from 2023 to 2065. A real duration of that length would be given in whole years.
+  // Refuse a time to live that looks like a timestamp from 2023 to 2065. A real duration of that length would be whole years.
   if (ttlMs < 1.7e12 || ttlMs >= 3e12 || ttlMs % yearMs === 0) return ttlMs;
   const advice = 'subtract Date.now(), or pass it as expiresAt';
   throw new KvError('INVALID_TTL', `ttlMs must be a duration, got ${ttlMs}, which is a point in time: ${advice}`);

@@ -6,7 +6,7 @@
 import { isBytes } from './bytes.ts';
 
 export interface JsonFlaw {
-  /** For instance `NaN` or `Map`. */
+  /** Names the part that JSON cannot hold, such as `NaN` or `Map`. */
   readonly what: string;
   readonly advice: string | undefined;
   readonly path: readonly (string | number)[];
@@ -37,13 +37,13 @@ interface Visit {
   readonly value: unknown;
   readonly key: string | number;
   readonly parent: Visit | undefined;
-  /** 1 for the whole value. */
+  /** The nesting level, which is 1 for the top-level value. */
   readonly depth: number;
 }
 
 type Found = Omit<JsonFlaw, 'path'> | undefined;
 
-/** Keeps its own stack: the call stack may be too small for {@link maxDepth} levels. */
+/** Searches a value for flaws. It uses an explicit stack, because the call stack may be too small for {@link maxDepth} levels. */
 class Search {
   readonly #options: JsonFlawOptions;
   readonly #left: Visit[] = [];

@@ -27,7 +27,7 @@ export function toJson(value: unknown, { bigint = false }: JsonOptions): string 
   const flaw = cause instanceof RangeError ? undefined : jsonFlaw(value, { bigint, cyclic: text === undefined });
   const isNegativeZero = flaw?.what === '-0';
   if (text !== undefined && (flaw === undefined || (isNegativeZero && bigint))) return text;
-  // -0 is the only flaw, so the value has no BigInt, and the exact writer can take it.
+  // -0 is the only flaw, so the value has no BigInt. Enabling `bigint` is then safe, and selects the writer that keeps -0.
   if (isNegativeZero && !bigint) return toJson(value, { bigint: true });
   if (flaw === undefined || flaw === tooDeep) {
     const reason = flaw === undefined ? String(cause) : `it has ${flaw.what}`;

@@ -53,7 +53,7 @@ export function keyText(key: Key): string {
   return isBytes(key) ? `of the bytes ${toBase64url(key)} (base64url)` : 'of a wrong type';
 }
 
-/** UTF-8 encoding replaces lone surrogates, so two different keys would silently become one. */
+/** Encodes a text key, and refuses lone surrogates. UTF-8 encoding would replace them, so two different keys could become one. */
 function encodeText(key: string): Uint8Array {
   if (key.isWellFormed()) return encodeUtf8(key);
   throw new KvError('KEY_INVALID', 'a key must be well-formed Unicode, got half a surrogate pair');

@@ -91,7 +91,7 @@ export class KeyspaceValues<Value> {
     contentType?: string,
   ): Promise<Updated<Value>> {
     const { schema, bigint, raw } = this.#options;
-    // The values are read again, because the function may change its argument in place.
+    // Decode the stored values again, because the function may change its argument in place.
     const readings: Reading[] = [];
     if (schema !== undefined) {
       for (const stored of current) readings.push([this.#parse(stored), await validate(schema, this.#parse(stored))]);
@@ -119,13 +119,13 @@ export class KeyspaceValues<Value> {
     let value = await read(encoded);
     const path = alteredPath([form, next], value, readings);
     if (path === undefined) return { encoded, value };
-    // A schema that converts an older shape cannot read a mix of both, but may read its own output.
+    // A schema that migrates an old shape may refuse a mix of old and new parts, but may accept its own output. So try the whole result.
     try {
       const whole = encode(next);
       value = await read(whole);
       if (isEqual(next, value)) return { encoded: whole, value };
     } catch {
-      // The error below is more informative.
+      // Ignore this error, because the error that is thrown below is more informative.
     }
     const advice = "the keyspace's schema would read it back as another value: write its input with set and ifMatch";
     throw new KvError('SCHEMA', `update cannot change ${path.join('.') || 'the value'}, because ${advice}`);

@@ -133,7 +133,7 @@ describe('connect', () => {
     [{ nodes: 'a:1' }, 'nodes must be a list such as'],
     [{ nodes: [undefined] }, 'got "undefined"'],
     [{ nodes: ['a'], timeoutMs: '500' }, 'a timeout must be'],
-  ])('refuses %j with a message that says what is needed', async (target, message) => {
+  ])('refuses %j with a message that says what the target must be', async (target, message) => {
     const error = await cluster.failure(connect(target));
     expect(error.code).toBe('INVALID_TARGET');
     expect(error.message).toContain(message);

@@ -83,7 +83,7 @@ export function checkOptions(options: unknown, names: readonly string[] = option
   for (const name of Object.keys(options)) {
     const value = (options as Record<string, unknown>)[name];
     if (value !== undefined && name === 'signal') checkSignal(value);
-    // The later checks of each option could not print a symbol.
+    // Refuse a symbol here, because the later checks of each option could not print it in their messages.
     if (typeof value === 'symbol') throw wrongType(`${name} has the wrong type`, value);
     if (value && callbacks.has(name)) checkFunction(name, value);
     if (value === undefined || names.includes(name)) continue;

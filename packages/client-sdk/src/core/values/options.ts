@@ -19,12 +19,12 @@ export interface CallOptions {
 }
 
 export interface ReadOptions extends CallOptions {
-  /** Replicas that must answer, 1 to N. Default: a majority. */
+  /** The number of replicas that must answer, 1 to N. Default: a majority. */
   readonly r?: number | undefined;
 }
 
 export interface WriteOptions extends CallOptions {
-  /** Replicas that must be durable, 1 to N. Default: a majority. */
+  /** The number of replicas that must store the write durably, 1 to N. Default: a majority. */
   readonly w?: number | undefined;
   /**
    * In a keyspace with siblings: the context that a read of this key returned. The write replaces the values of that read, and keeps
@@ -54,7 +54,7 @@ export interface ExpiryOptions {
 }
 
 export interface SetOptions extends WriteOptions, Conditions, ExpiryOptions {
-  /** Stored with the value. Default: the type for bytes, text or JSON. */
+  /** The content type to store with the value. Default: the standard type for bytes, text or JSON. */
   readonly contentType?: string | undefined;
 }
 

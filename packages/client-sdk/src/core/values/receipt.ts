@@ -16,7 +16,7 @@ export interface ReplicaReceipt {
   readonly answer: ReplicaAnswerKind;
   /** The version that the replica said it holds. */
   readonly version?: string;
-  /** From the coordinator's first send to this answer. */
+  /** The time from the coordinator's first request to this answer. */
   readonly latencyMs?: number;
   /** Stable code of a refusal or of a broken link. */
   readonly reason?: string;
@@ -55,8 +55,8 @@ function clientAnswer(reported: ReplicaAnswer, nameOf: NameOf): ReplicaReceipt {
 /** The result of a write that succeeded. */
 export interface WriteResult {
   /**
-   * - `applied`: W distinct servers are durable, and none that answered holds a newer version.
-   * - `superseded`: W distinct servers are durable, but a newer version won.
+   * - `applied`: W distinct servers have stored the write durably, and no server that answered holds a newer version.
+   * - `superseded`: W distinct servers have stored the write durably, but a newer version won.
    */
   readonly outcome: 'applied' | 'superseded';
   /** The version of this write. */

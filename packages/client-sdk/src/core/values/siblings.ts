@@ -12,7 +12,7 @@ import type { Receipt } from './receipt.ts';
 /** One of the values that a key has. */
 export interface Sibling<Value> {
   readonly value: Value;
-  /** Identifies the write that stored it. */
+  /** Identifies the write that stored this value. */
   readonly version: string;
   readonly contentType: string;
   /** The time at which it expires, in milliseconds since 1970. Undefined if it lives until it is replaced. */
@@ -21,9 +21,9 @@ export interface Sibling<Value> {
 
 export interface SiblingsEntry<Value> {
   readonly key: Key;
-  /** In the order of their versions. Empty if the key is deleted, or was never written. */
+  /** The values, in the order of their versions. Empty if the key is deleted, or was never written. */
   readonly siblings: readonly Sibling<Value>[];
-  /** Pass it to the `set` or `delete` that replaces the siblings. Undefined if the key was never written. */
+  /** Pass this context to the `set` or `delete` that replaces the siblings. Undefined if the key was never written. */
   readonly context: string | undefined;
   readonly receipt: Receipt;
 }

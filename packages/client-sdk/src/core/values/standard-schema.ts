@@ -73,7 +73,7 @@ function describe(issue: SchemaIssue, words: readonly string[] | undefined): str
   const { path = [] } = issue;
   const text = issue.message.toLowerCase();
   const said = new Set<string>(text.match(word));
-  // A library may write an escape before a word. Short words are part of too many others.
+  // Match substrings too, because an escape sequence may precede a quoted word. Short words would match too often as substrings.
   const mayQuote = words?.some((each) => said.has(each) || (each.length > 3 && text.includes(each))) ?? true;
   const message = mayQuote ? 'not valid (see error.cause)' : issue.message;
   const location = path.map((segment) => String(typeof segment === 'object' ? segment.key : segment)).join('.');

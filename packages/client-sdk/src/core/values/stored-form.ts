@@ -40,7 +40,7 @@ function markedItemsOf(list: readonly unknown[], items: readonly Reading[]): unk
   });
 }
 
-/** The rows of a list of lists have no id, and their copies have no mark. So `map` gets the items of all rows as one list. */
+/** Calls `map` once with the items of all rows of a nested list, because rows have no id, and copied rows lose their mark. */
 function acrossRows(map: typeof markedItemsOf, list: readonly unknown[], items: readonly Reading[]): unknown[] {
   if (!list.every(Array.isArray) || !items.some(hidesFields)) return map(list, items);
   const all = acrossRows(map, list.flat(), itemsOf(items));
@@ -79,8 +79,8 @@ function storedItemsOf(next: readonly unknown[], items: readonly Reading[]): unk
     !hasOtherId(old[1], item) && names.some((name) => isEqual(fieldOf(old[1], name), fieldOf(item, name)));
   const plain = new Set(items.filter((old) => !hidesFields(old)));
   const [hasMarks, hasPlain] = [next.some((item) => (item as Marked)?.[origin]), plain.size > 0];
-  // The surest signs come first. The last two are guesses, which only choose the stored form of equal fields.
-  // A sign that cannot match is left out, because it would compare all pairs of items.
+  // Each sign is a test that matches a new item with an old item, the most reliable first. The last two are guesses, which only choose the
+  // stored form of equal fields. A test that cannot match is left out, because it would compare all pairs of items.
   const signs: (false | ((old: Reading, item: unknown, index: number) => boolean))[] = [
     hasMarks && ((old, item) => isCopy(old, item) && isSame(old, item)),
     hasPlain && ((old, item) => plain.has(old) && isSame(old, item)),
@@ -164,7 +164,7 @@ export function alteredPath(wanted: Reading, readBack: unknown, before: readonly
   return undefined;
 }
 
-/** Compares by content, also what schemas make of JSON: dates, URLs, maps, sets and instances of classes. */
+/** Compares deeply by content. It also handles the types that schemas produce: dates, URLs, maps, sets and class instances. */
 export function isEqual(a: unknown, b: unknown): boolean {
   if (Object.is(a, b)) return true;
   if (typeof a !== 'object' || typeof b !== 'object' || a === null || b === null) return false;
@@ -175,7 +175,7 @@ export function isEqual(a: unknown, b: unknown): boolean {
   return true;
 }
 
-/** An object without visible content may hide it in private fields, so it equals no other object. */
+/** Returns the content to compare. An object without visible content may have private fields, so it equals no other object. */
 function contentOf(value: object): unknown {
   if (Symbol.iterator in value) return [...(value as Iterable<unknown>)];
   if ('toJSON' in value) return (value.toJSON as () => unknown)();

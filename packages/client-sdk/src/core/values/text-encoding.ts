@@ -20,7 +20,7 @@ export interface TextKind {
   readonly charset: string | undefined;
 }
 
-/** @throws TypeError, RangeError that name the cause */
+/** Decodes the bytes as text. @throws TypeError or RangeError, whose message names the cause */
 export function decodeText(bytes: Uint8Array, { isJson, charset }: TextKind): string {
   const encoding = encodingIn(bytes, isJson);
   if (encoding === 'UTF-32') throw new TypeError('they are UTF-32: save them as UTF-8');

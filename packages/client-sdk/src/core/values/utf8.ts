@@ -1,6 +1,6 @@
 const encoder = new TextEncoder();
 
-/** V8 keeps an array of up to this many bytes on its heap. `TextEncoder` allocates other memory, which takes longer than the encoding. */
+/** Short text is encoded by hand. V8 keeps arrays up to this size on its heap, while `TextEncoder` makes a slower allocation outside it. */
 const maxShortBytes = 64;
 
 /** Like `TextEncoder.encode`. */

@@ -83,7 +83,7 @@ describe('values', () => {
     expect(encodeValue(value)).toEqual({ contentType: 'application/octet-stream', bytes: Uint8Array.of(1, 2, 3) });
   });
 
-  it('and keys are copied when they are encoded', () => {
+  it('are copied when they are encoded, and so are keys', () => {
     const buffer = Buffer.from('first');
     const { bytes } = encodeValue(buffer);
     const key = encodeKey(buffer);
@@ -103,7 +103,7 @@ describe('values', () => {
     expect(() => encodeValue(new Uint8Array(5 * 2 ** 20))).toThrow(/at most 1048576 bytes .*, got 5242880$/);
   });
 
-  it('accept a custom content type, and refuse an invalid one', () => {
+  it('can be stored with a custom content type, but not with an invalid content type', () => {
     expect(encodeValue('<p>', { contentType: 'text/html' }).contentType).toBe('text/html');
     for (const contentType of ['', 'é', 'a\nb', 'x'.repeat(129)]) {
       expect(codeOf(() => encodeValue('x', { contentType }))).toBe('INVALID_CONTENT_TYPE');

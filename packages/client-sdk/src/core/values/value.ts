@@ -14,7 +14,7 @@ import { encodeUtf8 } from './utf8.ts';
 export interface EncodedValue {
   readonly contentType: string;
   readonly bytes: Uint8Array;
-  /** In milliseconds; 0: for ever. Default: the keyspace's. */
+  /** The time to live in milliseconds; 0 means no expiry. Default: the keyspace's time to live. */
   readonly ttlMs?: number | undefined;
   /** The time at which the value expires, in milliseconds since 1970. It overrides `ttlMs`. */
   readonly deadline?: number | undefined;
@@ -110,7 +110,7 @@ function encodeByKind(value: unknown, options: JsonOptions): EncodedValue {
   if (typeof value !== 'string') {
     return { contentType: 'application/json', bytes: encodeUtf8(toJson(value, options)) };
   }
-  // UTF-8 encoding would replace a lone surrogate. JSON escapes it, so there it survives.
+  // UTF-8 encoding would replace a lone surrogate in plain text. In JSON the surrogate is escaped, and so survives.
   if (!value.isWellFormed())
     throw new KvError('INVALID_VALUE', 'text must be well-formed Unicode, got half a surrogate pair');
   return { contentType: 'text/plain; charset=utf-8', bytes: encodeUtf8(value) };

@@ -5,7 +5,7 @@ import { hasExactKey, isMarked } from '../adapter-marks.ts';
 /** The prefix of the notes that hide values which release 0.2.0 stored without a namespace. */
 export const notePrefix = 'kv-cleared/';
 
-/** For Keyv 6 with a namespace. Release 0.2.0 stored its keys with two colons. */
+/** Returns the location of a key for Keyv 6 with a namespace. Release 0.2.0 stored such keys with two colons. */
 export function locationIn6(prefix: string, key: string): KeyLocation {
   return { key: prefix + key, isExact: true, former: { key: `${prefix}:${key}`, mayBeOwn: mayBeUnmarkedKeyv } };
 }

@@ -32,7 +32,7 @@ export class Users {
     return this.#namespaces.size > 1;
   }
 
-  /** False once one of several users has changed its namespace: the store cannot see which one did. */
+  /** False once one of several Keyv objects has changed its namespace, because the store cannot see which object did. */
   get areKnown(): boolean {
     return this.#areKnown;
   }
@@ -52,7 +52,7 @@ export class Users {
     if (this.isShared) this.#areKnown = false;
   }
 
-  /** Returns the Keyv that has just taken the store, if one has. */
+  /** Records a read of `opts`. Returns the Keyv that has just attached itself to the store, or undefined. */
   optsWereRead(): User | undefined {
     const user = this.#arriving;
     if (user === undefined) return undefined;
@@ -70,7 +70,7 @@ export class Users {
     return this.#areKnown ? user : undefined;
   }
 
-  /** Keyv emits `clear` on itself, and calls the store in the same tick. */
+  /** Listens for the `clear` event of a Keyv. Keyv emits it in the same tick as it calls the store, so the event identifies the caller. */
   #watch(user: User): void {
     if (user.isWatched) return;
     user.isWatched = true;
@@ -109,7 +109,7 @@ function whileReplaced(owner: object, name: string, value: unknown, run: () => v
     Object.defineProperty(owner, name, { value });
     run();
   } catch {
-    // That Keyv is then not watched, and its `clear()` is refused.
+    // If `run` throws, the store cannot listen to this Keyv, and refuses its `clear()`.
   } finally {
     Object.defineProperty(owner, name, original);
   }
