@@ -170,7 +170,7 @@ describe('allocate() with a previous ring', () => {
     expect(moved).toBeLessThanOrEqual(1.1 * ideal);
   });
 
-  it('gives no server a second partition while another one has none, whatever the weights', () => {
+  it('gives no server a second partition while another server has no partition, whatever the weights', () => {
     const weighed = (weights: number[]) => numbered(weights.length, (i) => ({ weight: weights[i]! }));
     const previous = allocate({ servers: numbered(3) });
     expect(new Set(allocate({ servers: weighed([1000, 1, 1]), previous }).owners()).size).toBe(3);

@@ -19,8 +19,8 @@ import { type SpreadRule, spreadRule } from './ring/spread-rule.ts';
 export interface AllocateOptions {
   readonly servers: readonly Server[];
   /**
-   * Equal partitions of the ring, a power of two up to 65,536; default 256. With `previous`, it is the number of that ring.
-   * Many per server balance better, but each costs an entry in every table that is kept by partition.
+   * Equal partitions of the ring, a power of two up to 65,536; default 256. With `previous`, the count is taken from that ring.
+   * More partitions per server give a better balance, but each partition adds an entry to every per-partition table.
    */
   readonly partitions?: number;
   /** The number of copies to balance for, default 3. Lists for other counts are available, but less well balanced. */
@@ -61,7 +61,7 @@ export function* allocateInSteps(options: AllocateOptions): Generator<void, Ring
 }
 
 function fresh(servers: readonly Server[], partitions: number, copies: Copies): Int32Array {
-  // Not `sharesForAll`: members of different releases each compute the first ring of a cluster, and must get the same one.
+  // This avoids `sharesForAll`, because members of different releases each compute a cluster's first ring, and must get the same ring.
   const quotas = primaryQuotas(sharesByWeight(servers, partitions), partitions, new Int32Array(servers.length));
   const random = new RandomSequence(1);
   const ideals = idealsOf(servers, partitions, copies);
@@ -86,8 +86,8 @@ function* changed(servers: readonly Server[], previous: Ring, copies: Copies): G
 }
 
 /**
- * Copies that a joining server gets beyond its ideal are extra movement, so its tolerance is tighter than that of the
- * others.
+ * Returns the tolerance of a server that gains copies. It is tighter than usual, because every copy beyond the ideal is extra
+ * movement.
  */
 function gainTolerance(ideal: number, copies: Copies): number {
   const count = zoneCounts(copies).reduce((sum, zone) => sum + zone.copies, 0);

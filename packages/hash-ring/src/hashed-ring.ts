@@ -12,8 +12,9 @@ import { hashWith } from './ring/token.ts';
 export interface HashedRingOptions {
   readonly servers: readonly Server[];
   /**
-   * Virtual nodes of a server of weight 1, default 100. More: shares closer to the weights, and a larger table. It suits
-   * weights of about 1 to 100. Larger ones make a huge table, and smaller ones get too few virtual nodes for their share.
+   * The number of virtual nodes of a server of weight 1; default 100. A higher number brings the shares closer to the weights,
+   * but enlarges the table. This option suits weights of about 1 to 100: larger weights make a huge table, and smaller weights
+   * get too few virtual nodes for their share.
    */
   readonly vnodesPerWeight?: number;
   /**
@@ -21,12 +22,12 @@ export interface HashedRingOptions {
    * so they may be bytes or fractions. But a change of the average also moves some keys between the other servers.
    */
   readonly vnodesPerServer?: number;
-  /** Hashes the virtual nodes, and the keys of `serverOf`. */
+  /** The hash function for the virtual nodes, and for the keys passed to `serverOf`. */
   readonly hash?: HashFunction;
 }
 
 const utf8 = /* @__PURE__ */ new TextEncoder();
-/** The maximum size of a `Map`. */
+/** A `Map` cannot hold more entries than this. */
 const maxVnodes = 2 ** 24;
 
 /** The order of the servers does not matter. If two servers hash to the same token, the lower id gets it. */

@@ -15,12 +15,13 @@ const [numberSign, zero] = [0x23, 0x30];
 const maxSuffixBytes = 11;
 
 /**
- * Returns the tokens of the ring with the default hash that has exactly this owner table, if there is one.
+ * Returns the tokens of the hashed ring (with the default hash) that has exactly this owner table, or undefined if no ring has
+ * it.
  * @param servers ordered by id
  */
 export function hashedTokensOf(servers: readonly Server[], owners: Uint16Array): Uint32Array | undefined {
   const counts = new Uint32Array(servers.length);
-  // The logarithm of the number of orders that these owners can have.
+  // `bits` is log2 of the number of distinct permutations of the owner table, which measures how unlikely an accidental match is.
   let bits = 0;
   for (let partition = 0; partition < owners.length; partition++) {
     const owner = owners[partition] ?? 0;
@@ -37,7 +38,7 @@ export function hashedTokensOf(servers: readonly Server[], owners: Uint16Array):
     name[written] = numberSign;
     const shared = written & ~3;
     const prefix = mixBlocks(0, name, 0, shared);
-    // A virtual node whose token is taken is not in the table.
+    // A virtual node whose token collides with an earlier token is not in the owner table, so it does not count.
     for (let vnode = 0, missing = counts[server] ?? 0; missing > 0; vnode++) {
       const end = writeDigits(name, written + 1, vnode);
       const whole = end & ~3;
@@ -47,7 +48,7 @@ export function hashedTokensOf(servers: readonly Server[], owners: Uint16Array):
   return placed.tokensIfOwnedBy(owners);
 }
 
-/** Returns the length in UTF-8. A call of the encoder costs more than the loop over a usual id. */
+/** Writes the text as UTF-8, and returns the byte count. For a typical ASCII id, the loop is faster than calling the encoder. */
 function writeText(bytes: Uint8Array, text: string): number {
   for (let at = 0; at < text.length; at++) {
     const code = text.charCodeAt(at);
@@ -57,7 +58,7 @@ function writeText(bytes: Uint8Array, text: string): number {
   return text.length;
 }
 
-/** Returns the index after the last digit. */
+/** Writes the number in decimal, and returns the index after the last digit. */
 function writeDigits(bytes: Uint8Array, start: number, number: number): number {
   let end = start + 1;
   for (let limit = 10; limit <= number; limit *= 10) end++;
@@ -79,7 +80,7 @@ class OrderedTokens {
     this.#servers = new Uint16Array(3 * capacity);
   }
 
-  /** Returns false if the token is taken. */
+  /** Inserts the token. Returns false if the table already contains it. */
   add(token: number, server: number): boolean {
     const tokens = this.#tokens;
     const servers = this.#servers;

@@ -10,8 +10,8 @@ import { orderedServers, type Server } from './ring/server.ts';
 import { type SpreadRule, spreadRule } from './ring/spread-rule.ts';
 
 /**
- * Copies by server id; a server that can hold none has 0. The sum is copies × partitions while there are enough
- * servers.
+ * Returns the ideal number of copies by server id, with 0 for a server that cannot hold copies. If there are enough servers,
+ * the sum is copies × partitions.
  */
 export function idealCopies(
   servers: readonly Server[],
@@ -23,7 +23,7 @@ export function idealCopies(
   return new Map(ordered.map((server, index) => [server.id, ideals[index] ?? 0]));
 }
 
-/** Like {@link idealCopies}, by the index of the ordered servers. */
+/** Like {@link idealCopies}, but returns an array with the same indices as `servers`. */
 export function idealsOf(servers: readonly Server[], partitions: number, copies: Copies): Float64Array {
   const rule = spreadRule(servers, copies, () => true);
   const ideals = new Float64Array(servers.length);
@@ -31,7 +31,7 @@ export function idealsOf(servers: readonly Server[], partitions: number, copies:
   return ideals;
 }
 
-/** Ideals are rounded to a millionth of a copy, so that whole numbers come out whole. */
+/** Ideals are rounded to a millionth of a copy, so that floating-point error does not turn an integer into a fraction. */
 const precision = 1e6;
 
 function fillZone(

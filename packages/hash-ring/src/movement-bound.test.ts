@@ -36,7 +36,7 @@ describe('a leave after which balance costs more than 1.05 times the ideal movem
     expect(moved).toBeLessThanOrEqual(44);
   });
 
-  it('leastMoves() stays at or below the actual number of moves for different prices', () => {
+  it('leastMoves() stays at or below the actual number of moves for different Lagrange multipliers', () => {
     for (const price of [0, 0.2, -0.4]) {
       const prices = { copies: [price, 0, -price, price], owned: [0, price, 0, -price] };
       expect(leastMoves(from, left, 3, prices)).toBeLessThanOrEqual(moved);

@@ -50,7 +50,7 @@ describe('planMovement()', () => {
     );
   });
 
-  it('relieves a server in the same rack as the target', () => {
+  it('lets a server in the same rack as the target drop its copy', () => {
     const servers = numbered(4, (i) => ({ rack: i % 2 === 0 ? 'x' : 'y' }));
     const from = ringOf(servers.slice(0, 2), [0, 1]);
     const to = ringOf(servers, [2, 1]);
@@ -60,7 +60,7 @@ describe('planMovement()', () => {
     ]);
   });
 
-  it('relieves a server in the rack of the target, or else in its data centre, whatever the order of the lists', () => {
+  it('sets `relieved` to a server in the rack of the target, or else in its data centre, whatever the list order', () => {
     const relieved = (servers: readonly Server[], copies: Copies): string[] =>
       planMovement(ringOf(servers.slice(0, 2), [0, 1]), ringOf(servers, [2, 3]), copies).moves.map(
         (move) => `${move.relieved?.id} by ${move.target.id}`,
@@ -74,7 +74,7 @@ describe('planMovement()', () => {
     expect(relieved(inCentres, { west: 1, east: 1 })).toEqual(expected);
   });
 
-  it('plans no moves for identical rings, and relieves no server if copies are only added', () => {
+  it('plans no moves for identical rings, and leaves `relieved` undefined if copies are only added', () => {
     const one = ringOf(numbered(1), [0, 0]);
     expect(planMovement(one, one, 3).moves).toEqual([]);
     const moves = planMovement(one, ringOf(numbered(2), [0, 1]), 3).moves;

@@ -29,8 +29,8 @@ export interface MovementPlan {
 }
 
 /**
- * Rings of equal partitions must have the same number of them. Hashed rings are compared range by range, split at the
- * tokens of both.
+ * Plans the moves from one ring to another. Two rings of equal partitions must have the same partition count. Hashed rings are
+ * compared range by range, split at the tokens of both rings.
  */
 export function planMovement(from: Ring, to: Ring, copies: Copies): MovementPlan {
   checkRing('from', from);
@@ -72,8 +72,8 @@ function without(servers: readonly Server[], others: readonly Server[]): Server[
 }
 
 /**
- * Pairs each target with the server that it relieves. The nearest pairs come first, so that copies stay spread while
- * only some moves are done.
+ * Pairs each target with the server whose copy it replaces. Servers in the same rack or data centre are paired first, so that
+ * copies stay spread while only some moves are done.
  */
 function relievedBy(targets: readonly Server[], leaving: readonly Server[]): ReadonlyMap<Server, Server> {
   const relieved = new Map<Server, Server>();

@@ -9,7 +9,7 @@ import { orderedServers, type Server } from './ring/server.ts';
 
 /**
  * Restores a ring of either kind exactly, from its parsed JSON.
- * @param hash the `hash` that `hashedRing` got, if it got one
+ * @param hash the custom hash function, if the ring was made with one
  */
 export function ringOf(stored: StoredRing, hash?: HashFunction): Ring;
 /**
@@ -47,7 +47,8 @@ function restore(stored: StoredRing, hash: HashFunction | undefined): Ring {
   if (kind === 'equal') return equalRing(servers, owners);
   const tokens = checkedTokens(stored.tokens, partitions);
   if (!customHash || hash === undefined) return new Ring(servers, owners, tokens);
-  // Another hash would send the keys to other servers. Every server has a first virtual node.
+  // A different hash would send keys to other servers. To detect that, check that each server's first virtual node is among the
+  // tokens.
   const known = new Set(tokens);
   if (servers.every(({ id }) => known.has(vnodeToken(hash, id, 0)))) return new Ring(servers, owners, tokens, hash);
   throw new RingError('INVALID_ARGUMENT', 'this ring was made with another hash than the second argument');
@@ -83,7 +84,7 @@ function orderedTable(
   return { servers: ordered, owners };
 }
 
-/** For each server its index in `ordered`. The servers of a stored ring are usually in order already. */
+/** Returns each server's index in `ordered`. The servers of a stored ring are usually sorted already. */
 function indexesIn(ordered: readonly Server[], servers: readonly Server[]): (number | undefined)[] {
   if (servers.every(({ id }, index) => id === ordered[index]?.id)) return [...servers.keys()];
   const indexById = new Map(ordered.map(({ id }, index) => [id, index]));

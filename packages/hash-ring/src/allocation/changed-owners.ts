@@ -9,14 +9,14 @@ import { OwnerSearch } from './owner-search.ts';
 import { Placement } from './placement.ts';
 import type { RandomSequence } from './random-sequence.ts';
 
-/** The cost of movement falls step by step while the copies cannot be balanced. */
+/** The weights of the movement cost. The search is repeated with the next lower weight until the copies are balanced. */
 const movementWeights = [1, 0.5, 0.25, 0.1, 0.02];
 
 /** The maximum number of searches for a join, each with different random numbers. */
 const joinSearches = 4;
 /** The fraction of a join's moved copies that may go to existing servers. */
 const maxToOthers = 0.05;
-/** Above this fraction the cause is very unequal weights, not chance, so repeating the search would not help. */
+/** If a larger fraction goes to existing servers, the cause is very unequal weights, not chance, so another search would not help. */
 const toOthersByChance = 0.2;
 
 /**
@@ -41,7 +41,7 @@ export function* changedOwners(
   return best.lists.owners;
 }
 
-/** The fraction of the moved copies that went to servers which should not gain. */
+/** Returns the fraction of the moved copies that went needlessly to servers which neither joined nor gained weight. */
 function toOthers(placement: Placement): number {
   const { extraMoves, moves } = placement;
   return moves === 0 ? 0 : extraMoves / moves;
@@ -64,7 +64,7 @@ function* searched(
   return placement;
 }
 
-/** Each partition without an owner goes to the owner of the next owned partition, if there is one. */
+/** Gives each partition without an owner to the owner of the next owned partition, if any partition is owned. */
 function inherited(before: Int32Array): Int32Array {
   const owners = before.slice();
   let next = owners.find((owner) => owner >= 0) ?? -1;

@@ -7,7 +7,7 @@ import type { Goals } from './goals.ts';
 import { Placement } from './placement.ts';
 import type { RandomSequence } from './random-sequence.ts';
 
-/** A server gets adjacent partitions in pairs, so that the first of each pair is slack (see `wantedSlack`). */
+/** A server gets adjacent partitions in pairs, so that it can later give away the first one without moving a copy (see `wantedSlack`). */
 const runLength = 2;
 
 export function strewn(quota: Int32Array, random: RandomSequence): Int32Array {
@@ -26,7 +26,7 @@ export function strewn(quota: Int32Array, random: RandomSequence): Int32Array {
 /** Balancing stops when every server is within this fraction of its tolerance. The rest is headroom for joins and leaves. */
 const closeEnough = 0.35;
 
-/** Swaps partitions, near ones and far ones, until the copies are balanced. Swapping leaves the quotas met. */
+/** Swaps the owners of nearby and distant partitions until the copies are balanced. A swap changes no server's partition count. */
 export function balanceFresh(owners: Int32Array, rule: SpreadRule, goals: Goals, random: RandomSequence): Int32Array {
   const placement = new Placement(owners, rule, goals);
   const { partitions } = placement;

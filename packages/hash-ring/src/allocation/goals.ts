@@ -10,7 +10,7 @@ export interface Goals {
   readonly before: Before | undefined;
   /** The cost of each partition by which a quota is missed. It rises during the search. */
   quotaWeight: number;
-  /** Starts at 1. It is lowered if the copies cannot be balanced within the budget, since balance comes first. */
+  /** The weight of the movement cost, initially 1. It is lowered if the copies cannot be balanced, because balance matters more. */
   movementWeight: number;
 }
 
@@ -19,11 +19,11 @@ export interface Before {
   readonly owners: Int32Array;
   /** Entry `partition * servers + server`: 1 if the server held a copy. */
   readonly held: Uint8Array;
-  /** Copies that have to move in any case: those of the servers that left. */
+  /** The number of copies that must move in any case, because their servers have left. */
   readonly forced: number;
   /** For each server: 1 if copies may move to it freely, because it joined or its weight rose. */
   readonly gains: Uint8Array;
-  /** How many further copies may move at little cost. */
+  /** The number of copies that may move at little cost, in addition to the required moves. */
   readonly budget: number;
 }
 
@@ -39,7 +39,7 @@ export function tolerance(ideal: number): number {
 export const wantedSlack = 0.4;
 const slackWeight = 0.4;
 
-/** Grows with the square of the deviation, steeply from three quarters of the tolerance on. */
+/** Returns the cost of a deviation from the ideal. It grows quadratically, and steeply beyond three quarters of the tolerance. */
 function deviationCost(copies: number, ideal: number, within: number): number {
   const deviation = Math.abs(copies - ideal) / within;
   const beyond = deviation > 0.75 ? deviation - 0.75 : 0;
@@ -63,7 +63,7 @@ export function movementCost(goals: Goals, extra: number): number {
   return goals.movementWeight * (0.7 * Math.min(extra, budget) + 4 * Math.max(0, extra - budget));
 }
 
-/** By how many partitions the server misses its quota. */
+/** Returns the number of partitions by which the server misses its quota. */
 export function quotaExcess(quotas: PrimaryQuotas, server: number, owned: number): number {
   const max = quotas.max[server] ?? 0;
   const min = quotas.min[server] ?? 0;

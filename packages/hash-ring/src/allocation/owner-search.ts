@@ -16,17 +16,17 @@ type Changes = readonly (readonly [partition: number, server: number])[];
 const joinMix = { relocate: 45, handOver: 15, swapNear: 15, swapChanged: 5, reassign: 10 };
 const leaveMix: typeof joinMix = { relocate: 10, handOver: 35, swapNear: 20, swapChanged: 20, reassign: 10 };
 
-/** Trials per change of servers, for 256 partitions. Larger rings get more. */
+/** The number of trials in one search for a ring of 256 partitions. Larger rings get more trials. */
 const trials = 60_000;
 const minTrials = 20_000;
-/** The search gives up after this many draws per planned trial, because there is nothing left to change. */
+/** The search gives up after this many random draws per planned trial, because almost no draw yields a usable change any more. */
 const drawsPerTrial = 20;
 /** The search may stop early once every server is within this fraction of its tolerance. */
 const closeEnough = 0.6;
 const firstThreshold = 0.4;
 /** The threshold of later searches is lower, so that they do not undo the result of the first search. */
 const laterThreshold = 0.1;
-/** A change is not tried if the quotas that it misses cost more than this. */
+/** A change is not tried if its penalty for missed quotas exceeds this value. */
 const quotaBarrier = 1.5;
 
 export class OwnerSearch {
@@ -35,7 +35,7 @@ export class OwnerSearch {
   readonly #before: Before;
   readonly #random: RandomSequence;
   readonly #mix: typeof joinMix;
-  /** Partitions whose owner has changed, and partitions with a copy that moved needlessly: ascending, as of the last survey. */
+  /** Sorted lists, updated by `#survey`: the partitions whose owner has changed, and those with a copy that moved needlessly. */
   readonly #changed: number[] = [];
   readonly #unwanted: number[] = [];
   #hasExtraMoves = false;
@@ -48,7 +48,7 @@ export class OwnerSearch {
     this.#mix = before.gains.includes(1) ? joinMix : leaveMix;
   }
 
-  /** In short steps: see `allocateInSteps`. */
+  /** Runs the search, and yields regularly so that the caller need not block (see `allocateInSteps`). */
   *run(): Generator<void, void, void> {
     const placement = this.#placement;
     const max = trials * Math.min(4, Math.max(1, placement.partitions / 256));
@@ -97,7 +97,7 @@ export class OwnerSearch {
     return placement.isBalanced(closeEnough);
   }
 
-  /** Later searches only fix what the first left unbalanced, and stop as soon as they have. */
+  /** True in the first search. Later searches only fix the remaining imbalance, and stop as soon as the ring is balanced. */
   #isFirst(): boolean {
     return this.#goals.movementWeight === 1;
   }
@@ -121,7 +121,7 @@ export class OwnerSearch {
     return this.#near(this.#oneOf(this.#unwanted), 0, this.#placement.lists.length + 2);
   }
 
-  /** Returns the partition to its previous owner. Its current owner takes another one, nearby or anywhere. */
+  /** Gives the partition back to its previous owner. In exchange, the current owner takes a nearby or random partition. */
   #relocate(partition: number): Changes | undefined {
     const placement = this.#placement;
     const owner = placement.owner(partition);
@@ -200,7 +200,7 @@ export class OwnerSearch {
     const { owners } = this.#placement.lists;
     const later = owners.indexOf(server, from);
     const partition = later < 0 ? owners.indexOf(server) : later;
-    // Each partition on the way takes one random number. Without that, the same input would give another ring than in other releases.
+    // Skip one random number per partition passed, so that the same input gives the same ring in every release.
     this.#random.skip((partition - from + owners.length) % owners.length);
     return partition;
   }

@@ -12,13 +12,13 @@ export class Placement {
   readonly servers: number;
   readonly partitions: number;
   readonly #goals: Goals;
-  /** Per server: copies held, partitions owned, and virtual nodes that could go without a copy moving. */
+  /** For each server: its copies, its owned partitions, and its slack (virtual nodes that it can give away without moving a copy). */
   readonly #copies: Int32Array;
   readonly #owned: Int32Array;
   readonly #slack: Int32Array;
-  /** By partition: 1 if its owner holds the next partition too. */
+  /** For each partition: 1 if its owner also holds a copy of the next partition. */
   readonly #slackAt: Int32Array;
-  /** Copies moved to servers that should not gain, minus those that had to move. */
+  /** The number of copies moved to servers that neither joined nor gained weight, minus the copies that had to move. */
   #extra: number;
 
   /** The undo log of the trial: the number of changes, and for each one the array, the index and the previous value. */
@@ -27,16 +27,16 @@ export class Placement {
   readonly #entries: number[] = [];
   readonly #values: number[] = [];
   #extraBefore = 0;
-  /** Servers whose cost the trial changes, and their costs before it. */
+  /** The servers whose cost the current trial changes, and their costs before the trial. */
   readonly #touched: number[] = [];
   readonly #costs: number[] = [];
-  /** By server: the number of the last trial that touched it, so that no mark has to be cleared. */
+  /** For each server: the number of the last trial that touched it. Unlike a flag, this needs no reset between trials. */
   readonly #mark: Int32Array;
   #trial = 0;
   /** Partitions whose lists have changed, so that {@link #slackAt} must be recomputed. */
   readonly #unsettled: number[] = [];
 
-  /** Takes ownership of `owners`. Exactly the servers that take part must own partitions. */
+  /** Takes ownership of `owners`, in which a server must own a partition if and only if it takes part in `rule`. */
   constructor(owners: Int32Array, rule: SpreadRule, goals: Goals) {
     this.lists = new RecencyLists(owners, rule);
     this.servers = rule.rackOf.length;
@@ -76,7 +76,7 @@ export class Placement {
     return this.lists.owners[partition] ?? 0;
   }
 
-  /** The holder at this position of the partition's list, most recent first. */
+  /** Returns the server at index `place` of the partition's holder list, which is ordered as in `RecencyLists`. */
   holder(partition: number, place: number): number {
     return this.lists.holders[partition * this.lists.length + place] ?? 0;
   }
@@ -89,7 +89,7 @@ export class Placement {
     return (this.#slack[server] ?? 0) >= wantedSlack * this.owned(server) - 1;
   }
 
-  /** How far the copies of the server are from its ideal, in tolerances. */
+  /** Returns the distance of the server's copy count from its ideal, as a multiple of its tolerance. */
   #deviation(server: number): number {
     const distance = Math.abs((this.#copies[server] ?? 0) - (this.#goals.ideals[server] ?? 0));
     return distance / (this.#goals.tolerances[server] ?? 1);
@@ -101,7 +101,7 @@ export class Placement {
     return true;
   }
 
-  /** True if the copy has moved to a server that should not gain. */
+  /** True if this copy has moved to a server that neither joined nor gained weight. */
   isUnwanted(partition: number, server: number): boolean {
     const before = this.#goals.before;
     return before !== undefined && before.gains[server] !== 1 && before.held[partition * this.servers + server] !== 1;
@@ -113,7 +113,7 @@ export class Placement {
     return quotaExcess(quotas, server, this.owned(server) + more) - quotaExcess(quotas, server, this.owned(server));
   }
 
-  /** True if the server can give up a partition without vanishing from the ring, or if it should vanish. */
+  /** True if the server may give up a partition: it owns more than one, or its quota is 0. */
   canGive(server: number): boolean {
     return this.owned(server) > 1 || this.#goals.quotas.max[server] === 0;
   }
@@ -176,7 +176,8 @@ export class Placement {
   }
 
   /**
-   * Recomputes the list from the next one. Returns false if it is unchanged, in which case all earlier lists are too.
+   * Recomputes the partition's holder list from that of the next partition. Returns false if the list is unchanged, in which
+   * case the lists of earlier partitions are unchanged too.
    */
   #renew(partition: number): boolean {
     const { length, holders, computed } = this.lists;

@@ -7,8 +7,8 @@ export interface PrimaryQuotas {
   /** The target count of each server. The counts add up to the number of partitions, and stay close to the previous counts. */
   readonly quota: Int32Array;
   /**
-   * The bounds within which the search may trade. Both are 0 or both are above 0, so that no server appears or
-   * vanishes.
+   * The lowest and highest partition count that the search may give each server. Both are 0 or both are above 0, so that the
+   * search neither adds a server to the ring nor removes one.
    */
   readonly min: Int32Array;
   readonly max: Int32Array;
@@ -57,7 +57,7 @@ export function primaryQuotas(share: Float64Array, partitions: number, before: I
   return { quota, min, max };
 }
 
-/** Returns the server that most deserves the next step up (or down). Owning at least one partition takes priority. */
+/** Returns the server whose quota should be raised (or lowered) next. A server that would own no partition has priority. */
 function farthestBelow(share: Float64Array, quota: Int32Array, step: number, limit: Int32Array): number {
   let chosen = -1;
   let greatest = -Infinity;

@@ -10,7 +10,7 @@ import type { SpreadRule } from '../ring/spread-rule.ts';
 
 export class RecencyLists {
   readonly owners: Int32Array;
-  /** Entries `partition * length` and following: the holders, most recent first. */
+  /** The holders of each partition, most recent first. The list of a partition starts at index `partition * length`. */
   readonly holders: Int32Array;
   readonly length: number;
   /** The result of the last call of `compute`. */
@@ -19,7 +19,7 @@ export class RecencyLists {
   /** True if no rack is guaranteed a copy. The evicted holder is then simply the least recent. */
   readonly #plain: boolean;
 
-  /** Takes ownership of `owners`. After changing one, the caller must `compute` and store the affected lists. */
+  /** Takes ownership of `owners`. After changing an owner, the caller must `compute` and store the affected lists. */
   constructor(owners: Int32Array, rule: SpreadRule) {
     this.owners = owners;
     this.length = rule.length;
@@ -47,7 +47,7 @@ export class RecencyLists {
     return false;
   }
 
-  /** Returns the position that the server vacates in the list: its own, or that of the holder that it evicts. */
+  /** Returns the list position that becomes free when the server moves to the front: its old position, or that of the evicted holder. */
   #pushedOut(base: number, server: number): number {
     const { length, holders } = this;
     const { rackOf, least } = this.#rule;
@@ -79,7 +79,7 @@ export class RecencyLists {
     return this.length - 1;
   }
 
-  /** Returns the number of holders in the rack, if the one at `place` is the last of them; else 0. */
+  /** Returns the number of holders in the rack if the holder at `place` is the rack's last one in the list. Otherwise returns 0. */
   #countUpTo(base: number, place: number, rack: number): number {
     const { rackOf } = this.#rule;
     let count = 0;
@@ -95,7 +95,7 @@ export class RecencyLists {
     return this.length > 0 && (this.#rule.rackOf[server] ?? -1) >= 0;
   }
 
-  /** Computes the first list by a walk, and each other list from the next one. */
+  /** Computes one holder list by walking the ring, and derives every other list from the list of the next partition. */
   #fill(): void {
     const first = [...holdersAsMet(this.owners, 0, this.#rule)].map((met) => met.server);
     this.holders.set(first, 0);

@@ -49,7 +49,7 @@ export function* holdersAsMet(
     if (round > least || (round === least && (extra[zone] ?? 0) === 0)) continue;
     if (round === least) extra[zone] = (extra[zone] ?? 0) - 1;
     yield { server, round };
-    // If no other server exists, the search for the next one would go round the whole ring.
+    // Stop as soon as all holders are found. Looking for one more server could otherwise scan the whole ring.
     if (--missing === 0) return;
   }
 }

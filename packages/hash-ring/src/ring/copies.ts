@@ -2,8 +2,8 @@
 import { RingError } from './errors.ts';
 
 /**
- * A number N: N copies, wherever the servers are. A record: that many copies in each data centre named, e.g.
- * `{ dc1: 3, dc2: 2 }`; servers of other data centres, or of none, hold no copy.
+ * A number means that many copies on any servers. A record such as `{ dc1: 3, dc2: 2 }` means that many copies in each named
+ * data centre; servers outside these data centres hold no copy.
  */
 export type Copies = number | Readonly<Record<string, number>>;
 

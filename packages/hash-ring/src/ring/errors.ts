@@ -1,4 +1,4 @@
-/** Mistakes of a caller. Once a ring is made, it throws only for an argument of a wrong type or out of range. */
+/** The codes for mistakes of a caller. An existing ring throws only for an argument that has the wrong type or is out of range. */
 export type RingErrorCode =
   | 'INVALID_ARGUMENT'
   | 'NO_SERVERS'

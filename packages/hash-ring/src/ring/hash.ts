@@ -21,7 +21,7 @@ export function murmur3Between(bytes: Uint8Array, start: number, end: number): n
   return finishHash(mixBlocks(0, bytes, start, whole), bytes, whole, end, end - start);
 }
 
-/** Continues a hash, which begins as 0, over blocks of four bytes. Texts with a common prefix can share this step. */
+/** Mixes blocks of four bytes into the hash state `before`, which is 0 at the start. Inputs with a common prefix can share this step. */
 export function mixBlocks(before: number, bytes: Uint8Array, start: number, end: number): number {
   let hash = before;
   for (let i = start; i < end; i += 4) {

@@ -22,8 +22,9 @@ export class PreferenceLists {
   }
 
   /**
-   * The servers that hold the partition, best first, frozen: the owner (unless its data centre holds no copies), then
-   * clockwise, distinct, racks used evenly. Shorter than asked for where there are too few servers.
+   * Returns a frozen list of the distinct servers that hold the partition: the owner first (unless its data centre holds no
+   * copies), then servers in clockwise order, spread evenly over racks. The list is shorter than requested if there are too few
+   * servers.
    */
   of(partition: number): readonly Server[] {
     const list = this.#lists[partition];
@@ -33,7 +34,7 @@ export class PreferenceLists {
     return list;
   }
 
-  /** All other servers in walk order. They replace a server of the list that is down. Computed lazily. */
+  /** Lazily yields the servers outside the preference list, in clockwise order. They stand in for listed servers that are down. */
   *fallbacks(partition: number): Generator<Server, void, undefined> {
     const list = this.of(partition);
     for (const index of distinctClockwise(
@@ -47,7 +48,10 @@ export class PreferenceLists {
   }
 }
 
-/** The index comes from an owner table that was checked when its ring was made. */
+/**
+ * Returns the server at an index from an owner table. The table was validated when its ring was made, so the error is only a
+ * safeguard.
+ */
 export function serverAt(servers: readonly Server[], index: number): Server {
   const server = servers[index];
   if (server === undefined)

@@ -12,7 +12,7 @@ import type { Server } from './server.ts';
 import { type SpreadRule, spreadRule } from './spread-rule.ts';
 import { checkedToken, equalPartitionOf, type Token, tokenCount, tokenOf, type TokenRange } from './token.ts';
 
-/** Storage keys name a partition in 16 bits. */
+/** The limit exists because storage keys encode the partition number in 16 bits. */
 export const maxPartitions = 65_536;
 
 /** A ring as plain data. `JSON.stringify` writes this form, and `ringOf` accepts it. */
@@ -25,17 +25,17 @@ export interface StoredRing {
   readonly owners: ArrayLike<number>;
   /** The last token of each partition of a hashed ring, ascending. */
   readonly tokens?: ArrayLike<number>;
-  /** True if the ring was made with a `hash` of the caller's, which JSON cannot hold. */
+  /** True if the ring was made with a custom hash function, which JSON cannot hold. */
   readonly customHash?: boolean;
 }
 
 export class Ring {
-  /** Ordered by id, frozen. */
+  /** The servers, sorted by id and frozen. */
   readonly servers: readonly Server[];
   /** The number of token ranges. Each range is one virtual node. */
   readonly partitions: number;
   readonly #owners: Uint16Array;
-  /** The last token of each partition, ascending; undefined if all are equally wide. */
+  /** The last token of each partition, ascending; undefined if all partitions are equally wide. */
   readonly #lasts: Uint32Array | undefined;
   readonly #hash: HashFunction;
   readonly #lists = new Map<string, PreferenceLists>();
@@ -54,12 +54,12 @@ export class Ring {
     return this.#lasts === undefined;
   }
 
-  /** The server that has this key: the first of its preference list. A hashed ring hashes the key with its own `hash`. */
+  /** Returns the server that owns the key's partition. A hashed ring hashes the key with its own `hash`. */
   serverOf(key: Uint8Array | string): Server {
     return this.ownerOf(this.partitionOf(tokenOf(key, this.#hash)));
   }
 
-  /** The partition in whose range the token lies: a shift, or a binary search over hashed tokens. */
+  /** Returns the partition that contains the token. Equal partitions need only a bit shift, and hashed tokens need a binary search. */
   partitionOf(token: Token): number {
     if (this.#lasts === undefined) return equalPartitionOf(token, this.partitions);
     return firstAtOrAfter(this.#lasts, checkedToken(token)) % this.partitions;
@@ -93,7 +93,7 @@ export class Ring {
     return { kind: 'hashed', ...table, tokens: [...this.#lasts], customHash: this.#hash !== murmur3 };
   }
 
-  /** Computed on the first call, and cached. */
+  /** Returns the preference lists for this copy count. They are computed on the first call, and cached. */
   preferenceLists(copies: Copies): PreferenceLists {
     const key = copiesKey(copies);
     const known = this.#lists.get(key);
@@ -120,7 +120,7 @@ export class Ring {
   }
 }
 
-/** Avoids `instanceof`, because a program may have two copies of this package. */
+/** Throws unless the argument is a ring. It avoids `instanceof`, because a program may load two copies of this package. */
 export function checkRing(name: string, ring: Ring): void {
   if (typeof ring?.preferenceLists !== 'function') throw wrongType(`${name} must be a ring`, ring);
 }
@@ -134,7 +134,7 @@ export function checkPartitions(partitions: number): void {
   );
 }
 
-/** The index of the first number that is at least `token`; the length if none is. */
+/** Returns the index of the first number that is at least `token`, or the array's length if all numbers are lower. */
 function firstAtOrAfter(ascending: Uint32Array, token: number): number {
   let low = 0;
   let high = ascending.length;

@@ -6,12 +6,12 @@ export interface Server {
   readonly id: string;
   /**
    * Capacity, > 0: a server of weight 2 gets twice the share of one of weight 1. For `allocate` only the ratios matter.
-   * For `hashedRing` the size matters too, unless it gets `vnodesPerServer`.
+   * For `hashedRing` the size matters too, unless `vnodesPerServer` is set.
    */
   readonly weight: number;
   /**
-   * The failure domain, which copies avoid sharing. Names are local to the data centre. A server without one is a rack
-   * of its own.
+   * The server's failure domain: copies of a partition go to different racks where possible. Rack names are local to the data
+   * centre. A server without a rack counts as a rack of its own.
    */
   readonly rack?: string;
   readonly dataCentre?: string;

@@ -17,9 +17,9 @@ export interface SpreadRule {
   /** The minimum number of copies of a partition in each rack. A rack holds at most one more. */
   readonly least: Int32Array;
   readonly rackZone: Int32Array;
-  /** For each zone, the number of copies beyond the minimums of its racks. */
+  /** For each zone, the number of copies that remain after each of its racks has got its minimum (`least`). */
   readonly extra: Int32Array;
-  /** Copies of a partition over all zones. It is less than requested if there are too few servers. */
+  /** The number of copies of a partition in all zones together. It is less than requested if there are too few servers. */
   readonly length: number;
 }
 

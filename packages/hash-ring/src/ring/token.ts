@@ -8,7 +8,7 @@ export type Token = number;
 
 export const tokenCount: number = 2 ** 32;
 
-/** Wraps a number into the ring, so that a signed hash is a token too. */
+/** Converts a number to a uint32, so that a signed hash is also a valid token. */
 export function checkedToken(token: Token, name = 'a token'): Token {
   return checkedNumber(name, token) >>> 0;
 }

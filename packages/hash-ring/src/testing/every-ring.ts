@@ -13,8 +13,8 @@ export interface SmallRing {
 }
 
 /**
- * All rings whose lists name `copies` distinct servers, spread over racks, and whose servers hold copies within
- * max(5 %, 2 copies) of their ideals. How many partitions each owns is left open, and may be none.
+ * Returns all rings in which each preference list has `copies` distinct servers, spread over racks, and each server's copy
+ * count is within max(5 %, 2 copies) of its ideal. A server may own any number of partitions, including 0.
  */
 export function balancedRings(servers: readonly Server[], partitions: number, copies: number): SmallRing[] {
   const ordered = orderedServers(servers);

@@ -45,8 +45,8 @@ export function leastMoves(from: Ring, to: readonly Server[], copies: number, pr
 }
 
 /**
- * Returns the highest total price within the limits: copies within max(5 %, 2) of the ideal, and the floor or ceiling of the
- * share owned.
+ * Returns the highest total price that the limits allow: each server holds copies within max(5 %, 2) of its ideal, and owns the
+ * floor or ceiling of its share of partitions.
  */
 function limitPrices(partitions: number, to: readonly Server[], copies: number, prices: Prices): number {
   const ideals = idealCopies(to, partitions, copies);
