@@ -8,7 +8,7 @@ export function invalid(code: QuorumErrorCode, rule: string, given: unknown): Qu
   return new QuorumError(code, `${rule}, got ${describe(given)}`);
 }
 
-/** The comparison accepts the text of a number too, and refuses NaN and `undefined`. */
+/** Throws unless `given` is at least `min`. The comparison also accepts a numeric string, and rejects NaN and `undefined`. */
 export function checkAtLeast(
   name: string,
   given: number,

@@ -1,4 +1,4 @@
-/** Mistakes of a caller. Outcomes of reads and writes are values, never errors. */
+/** The codes for mistakes of a caller. Reads and writes return their outcomes as values, and never throw them. */
 export type QuorumErrorCode = 'INVALID_VERSION' | 'INVALID_QUORUM' | 'INVALID_ARGUMENT' | 'STAMP_TOO_FAR_AHEAD';
 
 export class QuorumError extends Error {

@@ -19,9 +19,9 @@ export const consistencyLevels = [
 
 export type ConsistencyLevel = (typeof consistencyLevels)[number];
 
-/** The quorum of a request: a number or a level. With neither, it is a majority. */
+/** The quorum of a request: a number or a level. If neither is given, the quorum is a majority. */
 export interface RequestedQuorum {
-  /** The name of the number in error messages. */
+  /** The parameter name that error messages use for `number`. */
   readonly name: 'r' | 'w';
   readonly number?: number | undefined;
   readonly level?: ConsistencyLevel | undefined;
@@ -31,7 +31,7 @@ export function isConsistencyLevel(text: string): text is ConsistencyLevel {
   return (consistencyLevels as readonly string[]).includes(text);
 }
 
-/** More than half of n: any two such sets share a member. */
+/** Returns the smallest count above half of n. Any two sets of that size share a member. */
 export function majority(n: number): number {
   checkAtLeast('the number of replicas', n, 0, 'INVALID_QUORUM');
   return Math.floor(n / 2) + 1;
@@ -39,7 +39,7 @@ export function majority(n: number): number {
 
 /**
  * How many of n replicas must answer.
- * @throws QuorumError INVALID_QUORUM when that is not 1..n, or when both a number and a level were asked for
+ * @throws QuorumError INVALID_QUORUM if the count is not in 1..n, or if both a number and a level are given
  */
 export function answersNeeded({ name, number, level }: RequestedQuorum, n: number): number {
   if (level === undefined) return checkedQuorum(name, number, n);
@@ -58,7 +58,7 @@ export function answersNeeded({ name, number, level }: RequestedQuorum, n: numbe
 /**
  * The number of replies that a request asked for, checked against N.
  * @param name the parameter's name in the error message
- * @throws QuorumError INVALID_QUORUM when it is not an integer in 1..n
+ * @throws QuorumError INVALID_QUORUM if `requested` is not an integer in 1..n
  */
 export function checkedQuorum(name: string, requested: number | undefined, n: number): number {
   const needed = requested ?? majority(n);

@@ -22,7 +22,7 @@ export class Tally {
     this.needed = needed;
   }
 
-  /** Servers that acknowledged. Invariant: a subset of the candidates, disjoint from the failed ones. */
+  /** The number of candidates that have acknowledged. No server counts as both acknowledged and failed. */
   get got(): number {
     return this.#acknowledged.size;
   }
@@ -39,7 +39,7 @@ export class Tally {
     this.#acknowledged.add(server);
   }
 
-  /** A failure after an acknowledgement changes nothing: what is durable stays durable. */
+  /** Records a failure. A failure after an acknowledgement is ignored, because the acknowledged write is already durable. */
   fail(server: string): void {
     if (this.#candidates.has(server) && !this.#acknowledged.has(server)) this.#failed.add(server);
   }

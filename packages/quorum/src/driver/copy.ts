@@ -10,9 +10,9 @@ export function copyOf<Value>(value: Value, orElse: (hidden: object) => unknown)
   function copy(given: unknown): unknown {
     if (typeof given !== 'object' || given === null) return given;
     if (copies.has(given)) return copies.get(given);
-    // Unlike `instanceof`, the tag also fits the objects of a test runner or an iframe.
+    // Unlike `instanceof`, the tag also recognises objects from another realm, such as a test runner's sandbox or an iframe.
     const tag = Object.prototype.toString.call(given).slice(8, -1);
-    // The `slice` of a Buffer shares its memory.
+    // Use the `slice` of Uint8Array, because a Buffer's own `slice` shares memory instead of copying.
     if (ArrayBuffer.isView(given) && tag !== 'DataView') return Uint8Array.prototype.slice.call(given);
     if (tag === 'ArrayBuffer') return (given as ArrayBuffer).slice(0);
     if (tag === 'RegExp') return new RegExp(given as RegExp);
@@ -37,7 +37,7 @@ export function copyOf<Value>(value: Value, orElse: (hidden: object) => unknown)
   return copy(value) as Value;
 }
 
-/** Returns undefined if the properties of the object are not all of its state. */
+/** Returns an empty object of the same type, or undefined if the object has state outside its properties. */
 function emptyLike(given: object, tag: string): object | undefined {
   if (hasPrivateFields(given)) return undefined;
   if (tag === 'Array') return [];
@@ -48,7 +48,7 @@ function emptyLike(given: object, tag: string): object | undefined {
   return tag === 'Object' || tag === 'Error' || Object.keys(given).length > 0 ? {} : undefined;
 }
 
-/** Only the source of a class shows that it has private fields. */
+/** Inspects the source text of the class, because private fields are invisible to reflection. */
 function hasPrivateFields(given: object): boolean {
   const prototype = Reflect.getPrototypeOf(given);
   if (prototype === null || prototype === Object.prototype || prototype === Array.prototype) return false;

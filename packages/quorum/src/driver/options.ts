@@ -9,7 +9,7 @@ export interface ReplicateOptions<Value> {
   readonly stores: Readonly<Record<string, ReplicaStore<Value>>>;
   /** How many stores keep each key. Default: all. A smaller number needs `ownersOf`. */
   readonly n?: number | undefined;
-  /** Names the `n` stores of a key, always the same ones: for example the preference list of a hash ring. */
+  /** Returns the names of a key's `n` stores, for example from a hash ring. It must always return the same stores for a key. */
   readonly ownersOf?: ((key: string) => readonly string[]) | undefined;
   /** How many stores must answer a read. Default: a majority of `n`. */
   readonly r?: number | undefined;

@@ -20,7 +20,7 @@ export type ReplicaStore<Value> = {
   get(key: string): Awaitable<StoredRecord<Value> | null | undefined>;
 } & (
   | {
-      /** Enough if only one process uses the store: the driver reads and compares first, one write of a key at a time. */
+      /** Suffices if only one process uses the store. The driver compares versions first, and runs one write per key at a time. */
       set(key: string, record: StoredRecord<Value>): unknown;
     }
   | {
@@ -40,7 +40,7 @@ export interface Fetched<Value> {
 
 type SettingStore<Value> = Extract<ReplicaStore<Value>, { set: unknown }>;
 
-/** The queue of each key with a write in progress. Drivers that share a store share its queues. */
+/** For each store, the write queue of each key that has a write in progress. Drivers that share a store share its queues. */
 const queues = new WeakMap<object, Map<string, unknown>>();
 
 /** Reads the record of a key. Rejects if the store fails, or returns something other than a record. */
@@ -69,7 +69,10 @@ export async function storeRecord<Value>(
   return parseVersion(await queueOf(store, key).add(record, writer));
 }
 
-/** The year 6429. A stored version near the end of the range would exhaust the shared clock, and so block writes of every key. */
+/**
+ * The latest accepted time, in the year 6429. A version near the end of the range would exhaust the shared clock and block all
+ * writes.
+ */
 const maxBelievedMs = 2 ** 47;
 
 /** Parses a stored version and merges it into the clock, so that later writes of this process get higher versions. */

@@ -283,7 +283,7 @@ describe.each([undefined, 'old'])('a burst of writes to a key with the value %s'
     expect(set).toHaveBeenCalledTimes(3);
   });
 
-  it.each([[[]], [['good']]])('stores %j, however many bad values follow', async (good) => {
+  it.each([[[]], [['good']]])('stores the valid values %j, however many unencodable values follow', async (good) => {
     const { keys } = threeStores();
     if (old !== undefined) await keys.set('key', old);
     await idle();

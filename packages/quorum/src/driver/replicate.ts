@@ -33,7 +33,10 @@ export function replicate<Value = unknown>(options: ReplicateOptions<Value>): Re
   };
 }
 
-/** Slow stores get the value after `set` has resolved. If the caller changed it meanwhile, one version would have two values. */
+/**
+ * Rejects an uncopyable object unless it is frozen. Slow stores get the value after `set` has resolved, so a later change by
+ * the caller would give one version two values.
+ */
 function shareIfFrozen(hidden: object): object {
   if (Object.isFrozen(hidden)) return hidden;
   const advice = 'convert it to plain data, or freeze it if it never changes';
@@ -78,7 +81,7 @@ async function write<Value>(
   throw new ReplicationError(code, String(result.reason), result.receipt, errors[0]);
 }
 
-/** Asks all N stores at once, so that one that hangs delays nothing. */
+/** Reads from all N stores at once, so that a hanging store does not delay the read. */
 async function read<Value>({ storesOf, r, timeoutMs }: Settings<Value>, key: string): Promise<Value | undefined> {
   type Effect = ReadEffect<StoredRecord<Value>>;
   const stores = storesOf(key);
@@ -86,7 +89,7 @@ async function read<Value>({ storesOf, r, timeoutMs }: Settings<Value>, key: str
   const plan = { replicas: [...stores.keys()], needed: r, epoch: 0 };
   const operation = new ReadOperation<StoredRecord<Value>>(plan, monotonicMs());
   const errors: unknown[] = [];
-  /** The record that each store has returned, or was sent since. */
+  /** For each store, the record that it returned, or the repair that was sent to it afterwards. */
   const known = new Map<string, StoredRecord<Value> | undefined>();
 
   async function fetch(from: string): Promise<Effect[]> {
@@ -112,7 +115,7 @@ async function read<Value>({ storesOf, r, timeoutMs }: Settings<Value>, key: str
     }
   }
 
-  /** Repairs from late replies, which the operation ignores. Otherwise the slowest store would never get or supply a repair. */
+  /** Runs read repair with late replies, which the operation ignores. Otherwise the slowest store would never get or supply a repair. */
   function repairAfterAnswer(): void {
     const versionOf = (record: StoredRecord<Value> | undefined): string => record?.version ?? '';
     const newest = [...known.values()].reduce((a, b) => (versionOf(b) > versionOf(a) ? b : a));

@@ -13,7 +13,10 @@ export interface Versioned {
 export interface Writer {
   /** Called just before the store is asked to write. A failure before this call means that the store is unchanged. */
   onWrite?(): void;
-  /** Once this is true, the promise of the write may never settle. The store is still offered the record, or a newer one. */
+  /**
+   * True once the caller has its result. The write's promise may then never settle, but the store is still offered this record
+   * or a newer one.
+   */
   isAnswered(): boolean;
 }
 
@@ -35,7 +38,7 @@ interface Waiting<Item> {
 export class WriteQueue<Item extends Versioned> {
   readonly #store: QueuedStore<Item>;
   readonly #onIdle: () => void;
-  /** Sorted by version. */
+  /** The writes that wait for the write in progress, sorted by version. */
   #next: Waiting<Item>[] = [];
   #isRunning = false;
   /**
@@ -95,7 +98,8 @@ export class WriteQueue<Item extends Versioned> {
         refused = { version: record.version, error };
         newest.reject(error);
         forgetAnswered(merged);
-        // A failure before the record was offered applies to the other writes too. With only one write left, a probe saves nothing.
+        // A failure before the store was asked to write does not depend on the value, so it fails all merged writes. Probe the store
+        // only if several writes remain, because trying a single write costs no more than a probe.
         if (wasOffered && merged.length > 1) this.#refusesAll ||= !(await this.#store.isWritable());
         if (!wasOffered || this.#refusesAll) for (const { reject } of merged.splice(0)) reject(error);
       }

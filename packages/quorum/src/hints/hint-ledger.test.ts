@@ -6,7 +6,7 @@ const limits = { bytesPerOwner: 1000, maxAgeMs: 60_000 };
 const group = { owner: 'a', range: 'r1' };
 
 describe('HintLedger', () => {
-  it("admits hints beyond an owner's limit while all hints together fit the overflow", () => {
+  it("admits hints beyond an owner's limit while all hints together stay within the totals of overflow()", () => {
     let room = { count: 3, bytes: 2500 };
     const ledger = new HintLedger({ ...limits, overflow: () => room });
     ledger.added(group, 1000, 0);

@@ -6,11 +6,11 @@
 import { checkAtLeast, checkNumber } from '../base/arguments.ts';
 
 export interface HintLimits {
-  /** The bytes that each owner may have. A higher limit covers longer outages; a lower one takes less disk. */
+  /** The maximum bytes of hints for each owner. A higher limit covers longer outages; a lower one takes less disk. */
   readonly bytesPerOwner: number;
   /**
-   * An owner may exceed `bytesPerOwner` while the hints of all owners stay within these totals. It is called only for
-   * such a hint, and may follow the free disk.
+   * An owner may exceed `bytesPerOwner` while the hints of all owners stay within these totals. The function is called only for
+   * a hint that exceeds `bytesPerOwner`, so the totals can depend on the current free disk space.
    */
   readonly overflow?: () => { readonly count: number; readonly bytes: number };
   /** A hint is dropped this many milliseconds after its write. By then anti-entropy is cheaper. */
@@ -36,7 +36,7 @@ export type HintAdmission = 'admitted' | 'full' | 'too-old';
 interface Counted {
   count: number;
   bytes: number;
-  /** A lower bound: the oldest hint may have been removed since. */
+  /** A lower bound on the write time of the oldest hint. It is not exact, because that hint may have been removed since. */
   oldestMs: number;
   /** A lower bound on the write times of the hints added since {@link HintLedger.beginLook}. */
   newcomersMs: number;
@@ -74,7 +74,7 @@ export class HintLedger {
     this.#change(group, 1, bytes, writtenMs);
   }
 
-  /** May be called before the matching `added`, if a hint is counted and taken back out of order. */
+  /** Subtracts a hint from the counts. It may be called before the matching `added`, if changes are undone out of order. */
   removed(group: HintGroup, bytes: number): void {
     this.#change(group, -1, -bytes, never);
   }

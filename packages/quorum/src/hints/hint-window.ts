@@ -19,8 +19,8 @@ const toleratedMs = 5;
 const fallRate = 0.5;
 const riseRate = 0.02;
 /**
- * The first size of the window. Only up to this size may the usual latency rise. A larger window may itself cause the latency, and would
- * grow to its bound however much it delays the owner's clients.
+ * The initial window size. The estimate of the usual latency may rise only while the window is at most this large. A larger
+ * window may itself cause the latency, and would then grow to its limit however much it delays the owner's clients.
  */
 const smallSize = 4;
 /** The first and the maximum pause after a failure, in milliseconds. */
@@ -33,7 +33,7 @@ export class HintWindow {
   #inFlight = 0;
   #bytesInFlight = 0;
   #usualMs: number | undefined;
-  /** Outstanding replies to hints that were sent before the last halving. They describe the old window. */
+  /** The number of outstanding hints that were sent before the last halving. Their replies say nothing about the current window. */
   #stale = 0;
   #pauseMs = minPauseMs;
   #resumesAt = Number.NEGATIVE_INFINITY;

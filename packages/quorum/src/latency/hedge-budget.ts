@@ -11,7 +11,7 @@ export class HedgeBudget {
 
   /**
    * @param share the fraction of reads that may be hedged, 0 to 1
-   * @param burst the hedges that may come at once after a quiet time
+   * @param burst the number of hedges that may start at once after a quiet time
    */
   constructor(share: number, burst = 10) {
     checkAtLeast('share', share, 0);
@@ -21,7 +21,7 @@ export class HedgeBudget {
     this.#tokens = burst;
   }
 
-  /** Call this when a read starts. */
+  /** Adds a fraction of a token. Call this when a read starts. */
   earn(): void {
     this.#tokens = Math.min(this.#burst, this.#tokens + this.#share);
   }
@@ -33,7 +33,7 @@ export class HedgeBudget {
     return true;
   }
 
-  /** Returns a token that was not used. */
+  /** Puts an unused token back into the bucket. */
   giveBack(): void {
     this.#tokens = Math.min(this.#burst, this.#tokens + 1);
   }

@@ -7,10 +7,7 @@ import { checkNumber } from '../base/arguments.ts';
 /** The weight of the latest sample in the moving average. */
 const weight = 0.1;
 const quantile = 0.99;
-/**
- * The half-life of the usual latency of a replica that gets no requests, in milliseconds. So a slow replica is tried
- * again.
- */
+/** The half-life, in milliseconds, with which the usual latency of an unused replica decays, so that a slow replica is tried again. */
 const halfLifeMs = 10_000;
 
 interface Tracked {
@@ -43,7 +40,7 @@ export class LatencyTracker {
     known.heardAt = now;
   }
 
-  /** For comparing replicas. It is 0 for an unknown replica, so that each one is tried. */
+  /** Returns the usual latency, for comparing replicas. It is 0 for an unknown replica, so that every replica gets tried. */
   usualMs(replica: string, now: number): number {
     const known = this.#replicas.get(replica);
     return known === undefined ? 0 : known.usualMs * 2 ** (-(now - known.heardAt) / halfLifeMs);

@@ -37,7 +37,7 @@ describe('LatencyTracker', () => {
     expect(tracker.usualMs('a', 40_000)).toBeLessThan(mean * 4);
   });
 
-  it('notices a slow replica within a few answers, and lets it be tried again after a while', () => {
+  it('notices a slow replica within a few answers, and lowers its estimate over time so that the replica is tried again', () => {
     const tracker = new LatencyTracker();
     for (let i = 0; i < 100; i += 1) {
       tracker.record('a', 1, i);

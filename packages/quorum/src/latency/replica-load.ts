@@ -6,31 +6,31 @@ const usualHalfLifeMs = 3000;
 const initialWindow = 4;
 /** A replica that has been silent for this long is tried again, because its last requests may just be lost. */
 const maxSilenceMs = 10_000;
-/** A burst can delay answers by this much at a healthy replica, which has no queue afterwards. */
+/** A burst of requests can delay answers by this much even at a healthy replica, so such a delay does not count as queueing. */
 const burstMs = 20;
-/** Each answer lowers the latest latency by at most this factor, because a busy replica gives a quick answer now and then. */
+/** Each answer lowers `#latestMs` by at most this factor, because even a busy replica gives a quick answer now and then. */
 const latestDecay = 0.8;
-/** The half-life of the queueing delay that an answer showed. A longer silence counts as a freeze, not as queueing. */
+/** The half-life of a measured queueing delay. A longer silence counts as a freeze of the replica, not as queueing. */
 const queueHalfLifeMs = 1000;
 
 const longAgo = Number.NEGATIVE_INFINITY;
 
 export class ReplicaLoad {
   inFlight = 0;
-  /** The sum of the moments at which the requests in flight were sent. */
+  /** The sum of the send times of the requests in flight, which gives their mean age. */
   #askedAtSum = 0;
   /** The send time of the latest request that has been answered. */
   #answeredUpTo = longAgo;
   /** The send time of the first request since the last reply. */
   #silentSince = longAgo;
   #heardAt = longAgo;
-  /** The number of answers, each of which counts less as it ages. It is valid at `#heardAt`. */
+  /** The number of answers, weighted so that old answers count less, as of the time `#heardAt`. */
   #recentAnswers = 0;
   /** The lowest latency so far. Any latency above this counts as time spent in queues. */
   #distanceMs: number | undefined;
-  /** The highest latency of the last few answers. It is valid at `#heardAt`. */
+  /** The highest latency of the last few answers, as of the time `#heardAt`. */
   #latestMs = 0;
-  /** The end of the last freeze. Requests from before it say nothing about the queues since. */
+  /** The time at which the replica's last freeze ended. Requests sent before then say nothing about its current queues. */
   #resumedAt = longAgo;
 
   asked(now: number): void {
@@ -87,7 +87,7 @@ export class ReplicaLoad {
     return Math.max(this.waitedMs(now) - burstMs, this.queuedPart(this.#latestMsAt(now)));
   }
 
-  /** The part of a latency that neither the distance nor a burst explains. */
+  /** Returns the part of a latency that counts as queueing: the excess over the replica's lowest latency plus `burstMs`. */
   queuedPart(latencyMs: number): number {
     return Math.max(0, latencyMs - (this.#distanceMs ?? 0) - burstMs);
   }

@@ -43,7 +43,7 @@ describe('chooseReplica', () => {
     expect(choose({ usual: replicaOf(usualMs), other: replicaOf(otherMs) }, 0)).toBe(chosen);
   });
 
-  it('compares latencies within one kind of request, but notices the silence of any kind', () => {
+  it('compares latencies within one kind of request, but avoids a replica that leaves any kind of request unanswered', () => {
     const [usual, other] = [replicaOf(30), replicaOf(30)];
     const versions = new ReplicaSpeed(other);
     for (let count = 0; count < 1000; count++) answer(versions, 1, 0);

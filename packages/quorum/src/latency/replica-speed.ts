@@ -15,13 +15,13 @@ const noiseMs = 4;
 /** A replica is far slower if it takes this multiple of another's latency. */
 const slowFactor = 2;
 /**
- * A hedge would queue at the spare too. So a request first waits this multiple of the spare's queueing delay, or twice that to
- * hedge without budget.
+ * A hedge would have to queue at the spare replica too. So a request waits this multiple of the spare's queueing delay before
+ * it hedges, or twice as long before it hedges without using the budget.
  */
 const queueFactor = 4;
 /** The minimum weight of a new sample in the mean latency. */
 const sampleShare = 0.1;
-/** The peak covers one to two blocks of this many answers. Whatever their distribution, about one answer in a hundred exceeds it. */
+/** The peak latency is the maximum of the last one to two blocks of this many answers. About one answer in a hundred exceeds it. */
 const answersPerBlock = 64;
 
 const unknown = Number.POSITIVE_INFINITY;
@@ -44,7 +44,7 @@ export class ReplicaSpeed {
   /** True from a refusal until the next answer. */
   #hasFailed = false;
 
-  /** @param otherKind the speed of the same replica for requests that wait in the same queues */
+  /** @param otherKind the same replica's `ReplicaSpeed` for another kind of request that shares its queues */
   constructor(otherKind?: ReplicaSpeed) {
     this.#load = otherKind === undefined ? new ReplicaLoad() : otherKind.#load;
   }
@@ -89,7 +89,7 @@ export class ReplicaSpeed {
     return Math.max(this.#meanMs * fading(now - this.#usedAt), this.#load.silentMs(now));
   }
 
-  /** False if no other replica {@link overtakes} this one. */
+  /** True if this replica is slow or busy enough that another replica might be preferred (see {@link overtakes}). */
   mayYield(now: number): boolean {
     return this.expectedMs(now) > noiseMs || this.#load.isFull(now);
   }
@@ -106,13 +106,13 @@ export class ReplicaSpeed {
   /** Returns the minimum wait before a request to this replica is late. It is infinite while both replicas are unknown. */
   lateMs(spare: ReplicaSpeed | undefined, now: number): number {
     if (spare === undefined) return noiseMs + this.#peakMs;
-    // An old peak proves little: all replicas may have become slower since.
+    // The spare's peak latency is scaled up with its age, because all replicas may have become slower since it was measured.
     const sparePeakMs = spare.#peakMs / Math.max(Number.MIN_VALUE, fading(now - spare.#heardAt));
     return noiseMs + Math.min(this.#peakMs, sparePeakMs);
   }
 
   /**
-   * True if a request that was sent here at this moment may hedge within the budget.
+   * True if a request that was sent to this replica at `askedAt` may hedge within the budget.
    * @param maxLateMs caps {@link lateMs}
    */
   isLate(spare: ReplicaSpeed | undefined, askedAt: number, now: number, maxLateMs: number = unknown): boolean {
@@ -134,7 +134,7 @@ export class ReplicaSpeed {
   }
 }
 
-/** When a request that may not hedge yet should check again. The pauses grow with its wait, so it checks only a few times. */
+/** Returns the time at which a request that may not hedge yet should check again. The intervals grow, so it checks only a few times. */
 export function nextHedgeCheck(askedAt: number, now: number): number {
   return now + Math.max(noiseMs, now - askedAt) / 4;
 }
@@ -142,7 +142,7 @@ export function nextHedgeCheck(askedAt: number, now: number): number {
 /**
  * Returns the replica that a request should go to, or undefined if there is none.
  * @param replicas in their usual order
- * @param speedOf returns undefined for a replica that keeps its place: it neither overtakes nor yields
+ * @param speedOf returns undefined for a replica that requests must never be diverted to or from
  */
 export function chooseReplica(
   replicas: readonly string[],

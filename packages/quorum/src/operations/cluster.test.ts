@@ -30,9 +30,9 @@ interface Scenario {
   /** Fault rates out of 25: `storeTrouble` for writes and repairs, and `trouble` for the other messages. */
   readonly storeTrouble: number;
   readonly trouble: number;
-  /** How often a write or a repair is passed over before it arrives, on average. */
+  /** A write or a repair that is picked for delivery is delivered with probability 1 / `slowness`, and otherwise stays in flight. */
   readonly slowness: number;
-  /** The number of fallbacks. Each operation is randomly sloppy, and may count them, or strict. */
+  /** The number of fallbacks. Each operation is randomly either strict or sloppy, and only a sloppy one counts fallbacks. */
   readonly fallbacks: number;
   readonly seed: number;
   /** The number of random choices after which no more faults occur, so that a failing scenario shrinks to its last fault. */

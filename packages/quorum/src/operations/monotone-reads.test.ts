@@ -52,10 +52,10 @@ interface Step {
 }
 
 /**
- * One read with R=2 of N=3 that begins while the first `holders` replicas have the new version (replicas differ by name
- * only, and it asks them in every order). Replies arrive in any order, or their links break instead, before or after a
- * repair was stored; a message of the dead coordinator still lands on one more replica, before or after any fetch there
- * is served; help is asked for at any moment. `note` hears of every moment at which the deadline may pass, and of the end.
+ * Runs one read with R=2 of N=3, which begins while the first `holders` replicas have the new version. Replies arrive in any
+ * order, or their links break, before or after a repair was stored. A message of the dead coordinator may still reach one more
+ * replica, before or after any fetch there. The read may hedge at any moment. `note` is called at every moment at which the
+ * deadline could pass, and at the end.
  */
 function readOnce(holders: number, order: readonly string[], choose: Choose, note: (step: Step) => void): void {
   const cluster = clusterHolding(['a', 'b', 'c'].slice(0, holders), choose);

@@ -19,7 +19,7 @@ export type QuorumReadResult<Found> =
 
 type Want = 'value' | 'version';
 
-/** `Hint` is any further effect of a subclass. */
+/** `Hint` is the type of any additional effects that a subclass emits. */
 export type QuorumReadEffect<Found, Hint = never> =
   | { readonly type: 'fetch'; readonly from: string; readonly want: Want }
   | ({ readonly type: 'repair'; readonly to: string } & Found)
@@ -33,16 +33,13 @@ export interface Owner<Mark> {
   isAsked: boolean;
   /** `told`: the owner has replied, and its reply counts. */
   state: 'silent' | 'told' | 'failed';
-  /**
-   * Once the owner has replied: the version or digest that it holds, including confirmed repairs; `undefined` for
-   * nothing.
-   */
+  /** The version or digest that the owner holds, according to its reply and its confirmed repairs; `undefined` if it holds nothing. */
   mark: Mark | undefined;
   /** True while a request for its content is outstanding. */
   isAwaited: boolean;
   /**
-   * The state of its repair with the content found so far. `refused`: its reply still counts, but it will not store the
-   * repair.
+   * The progress of repairing this owner with the content found so far. `refused` means that the owner's reply still counts,
+   * but that the owner will not store the repair.
    */
   repair: 'none' | 'sent' | 'acknowledged' | 'failed' | 'refused';
 }
@@ -127,10 +124,10 @@ export abstract class QuorumRead<Mark, Found extends object, Hint = never> {
     return [this.#answer(isRepairing ? 'repair-incomplete' : 'timed-out')];
   }
 
-  /** For each content that the answer needs and that has not arrived, the owners that hold it. */
+  /** Returns one list for each value or set that the read still has to fetch: the owners that hold it. */
   protected abstract missing(): readonly (readonly Owner<Mark>[])[];
 
-  /** True if an owner with this mark holds everything that was found. */
+  /** True if an owner with this version or digest already holds all the content that the read has found. */
   protected abstract isFound(mark: Mark | undefined): boolean;
 
   /** Asks up to this many fallbacks. */
@@ -138,7 +135,7 @@ export abstract class QuorumRead<Mark, Found extends object, Hint = never> {
     return [];
   }
 
-  /** Returns `undefined` if there is no such owner, or if the read is already answered. */
+  /** Returns the owner with this name, or `undefined` if there is no such owner or the read is already answered. */
   protected ownerThat(name: string): Owner<Mark> | undefined {
     return this.#answered ? undefined : this.owners.find((owner) => owner.name === name);
   }
@@ -155,7 +152,7 @@ export abstract class QuorumRead<Mark, Found extends object, Hint = never> {
     for (const owner of this.owners) owner.repair = 'none';
   }
 
-  /** A repair is durable at an owner, which now holds the content with this mark. */
+  /** Records that a repair is durable at the owner, which now holds the version or digest `mark`. */
   protected confirmed(owner: Owner<Mark>, mark: Mark): QuorumReadEffect<Found, Hint>[] {
     owner.repair = 'acknowledged';
     owner.state = 'told';
@@ -164,8 +161,8 @@ export abstract class QuorumRead<Mark, Found extends object, Hint = never> {
   }
 
   /**
-   * After a failure, asks the next owner; or else a fallback, if replies are missing; or else an owner that is believed
-   * down.
+   * Replaces a failed server. It prefers the next owner, then a fallback (if replies are missing), then an owner that is
+   * believed down.
    */
   protected goOnWithout(): QuorumReadEffect<Found, Hint>[] {
     let asked = this.#askOwners(1);
@@ -194,7 +191,7 @@ export abstract class QuorumRead<Mark, Found extends object, Hint = never> {
     return effects;
   }
 
-  /** Distinct servers whose answers count. */
+  /** The number of distinct servers whose answers count towards R. */
   protected get got(): number {
     return this.#count(({ state }) => state === 'told') + this.others.told;
   }
@@ -246,7 +243,10 @@ export abstract class QuorumRead<Mark, Found extends object, Hint = never> {
     return repairs;
   }
 
-  /** Asks up to `count` owners that were not asked yet: the first for its content, the others for `want`. */
+  /**
+   * Asks up to `count` owners that were not asked yet. The first is asked for its content, and the others for the part that
+   * `want` names.
+   */
   #askOwners(count: number, evenDown = false, want: Want = 'value'): QuorumReadEffect<Found, Hint>[] {
     const asked: QuorumReadEffect<Found, Hint>[] = [];
     for (const owner of this.owners) {

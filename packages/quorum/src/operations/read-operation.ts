@@ -15,9 +15,9 @@ import { type Failure, fallback } from './request-ledger.ts';
 export type { ReadFailure } from './quorum-read.ts';
 
 /**
- * The version of a write that an owner holds. Two coordinators may have given one write two deadlines, each counted
- * from when it received the write. The record with the earlier deadline is then the newer one, for reads as for
- * replicas.
+ * The version of a write that an owner holds. Two coordinators may have given the same write different expiry deadlines,
+ * because each counts from the time at which it received the write. Reads and replicas both treat the record with the earlier
+ * deadline as newer.
  */
 export interface HeldVersion extends Version {
   /** When the value expires, in milliseconds since 1970; never if absent. */

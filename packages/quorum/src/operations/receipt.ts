@@ -32,7 +32,7 @@ export interface ReplicaAnswer {
   readonly answer: ReplicaAnswerKind;
   /** The version that the replica said it holds. */
   readonly version?: Version;
-  /** From the request's first send to this answer, in milliseconds of the coordinator's monotonic clock. */
+  /** The time from first sending the request to this answer, in milliseconds of the coordinator's monotonic clock. */
   readonly latencyMs?: number;
   /** Stable code of a refusal or of a broken link. */
   readonly reason?: string;
@@ -55,14 +55,14 @@ export interface Receipt {
 
 /** The read repair that keeps later reads from returning an older version. */
 export interface Repairs {
-  /** Replicas that were sent the winning version by this read, and those that confirmed it before the answer. */
+  /** The number of replicas to which this read sent the winning version, and the number that confirmed it before the answer. */
   readonly sent: number;
   readonly acknowledged: number;
   /** The number of owners that had to hold the result before the read answered; 0 if the read did not have to wait. */
   readonly needed: number;
   /**
-   * Owners known to hold the result. Below `needed` if a sloppy read could not wait; a later read may then return an
-   * older version.
+   * The number of owners known to hold the result. It is below `needed` if a sloppy read could not wait for repairs; a later
+   * read may then return an older version.
    */
   readonly held: number;
 }

@@ -8,7 +8,7 @@ import { QuorumError } from '../base/errors.ts';
 export interface ReplicaPlan {
   /** The owners of the key, distinct. A read asks them in this order: put the nearest first. */
   readonly replicas: readonly string[];
-  /** Answers needed: W of a write, R of a read; 1 to `replicas.length`. */
+  /** The number of answers needed (W for a write, R for a read), from 1 to `replicas.length`. */
   readonly needed: number;
   /** Epoch of the topology that the plan was made from. */
   readonly epoch: number;
@@ -27,7 +27,7 @@ export interface ReplicaPlan {
   readonly coordinator?: string | undefined;
 }
 
-/** Fallbacks that may be counted: those of a sloppy plan. */
+/** Returns the fallbacks that may count towards the quorum. Only a sloppy plan has such fallbacks. */
 export function countedFallbacks({ sloppy = false, fallbacks = [] }: ReplicaPlan): readonly string[] {
   return sloppy ? fallbacks : [];
 }
@@ -39,7 +39,7 @@ export function distinctFallbacks(plan: ReplicaPlan): readonly string[] {
   return countedFallbacks(plan).filter(isNew);
 }
 
-/** The owners that are not believed down. `down` may name other servers too. */
+/** Counts the owners that are not believed down. `down` may also name servers that are not owners. */
 export function liveOwners({ replicas, down }: ReplicaPlan): number {
   let live = replicas.length;
   if (down?.length) for (const owner of replicas) if (down.includes(owner)) live -= 1;

@@ -6,15 +6,13 @@ import type { ReplicaPlan } from './replica-plan.ts';
 /** The role in which a server is asked: as an owner, or as a fallback. */
 export type Part = Pick<ReplicaAnswer, 'replica' | 'role' | 'hintFor'>;
 
-/** `refused`: the server did not do its part, and never will. `unreachable`: it may have done its part. */
+/** `refused`: the server did not carry out the request, and never will. `unreachable`: the server may have carried it out. */
 export type Failure = 'refused' | 'unreachable';
 
 export class RequestLedger {
   readonly #plan: ReplicaPlan;
   readonly #startedAt: number;
-  /**
-   * One for each owner, in the order of the plan; then one for each fallback, in the order in which they were asked.
-   */
+  /** One answer for each owner, in the order of the plan, then one for each fallback, in the order in which they were asked. */
   readonly #answers: (ReplicaAnswer | undefined)[];
 
   constructor(plan: ReplicaPlan, startedAt: number) {
@@ -81,8 +79,8 @@ export class RequestLedger {
   }
 
   /**
-   * Negative for an owner that is not in the plan. One server can have both roles: a coordinator may own the key and
-   * also keep a hint.
+   * Returns the index in `#answers`, or -1 for an owner that is not in the plan. The role matters, because a coordinator may
+   * own the key and also keep a hint.
    */
   #indexOf({ replica, role, hintFor }: Part): number {
     const { replicas } = this.#plan;

@@ -160,7 +160,7 @@ describe('a sloppy write', () => {
     });
   });
 
-  it('goes on after its answer, until every owner has the write or a hint', () => {
+  it('keeps running after its answer, until every owner has the write or a hint', () => {
     const { operation } = started({ needed: 1 });
     expect(operation.acknowledge('a', mine, 101)).toHaveLength(1);
     expect(operation.over).toBe(false);

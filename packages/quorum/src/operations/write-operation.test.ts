@@ -142,7 +142,7 @@ describe('the outcome of a write (truth table)', () => {
         const twice = [...events, ...events];
         const orders = fc.shuffledSubarray(twice, { minLength: n, maxLength: twice.length });
         for (const [index, order] of fc.sample(orders, { numRuns: 4, seed }).entries()) {
-          // The subarray may leave an answer out, so every case is also run with all of them, duplicated.
+          // The random subarray may omit an answer, so each case also runs with all answers appended twice.
           const w = 1 + (index % n);
           check(n, w, order);
           for (let level = 1; level <= n; level += 1) check(n, level, [...order, ...twice]);
@@ -283,7 +283,7 @@ describe('WriteOperation', () => {
     expect([...operation.start(), ...operation.late(), ...operation.expire()]).toEqual([]);
   });
 
-  it('has no effects after its answer if no server keeps hints, whatever still comes in', () => {
+  it('has no effects after its answer if no server keeps hints, whatever replies arrive later', () => {
     const operation = startWrite(3, 1);
     resultOf(operation.acknowledge('a', mine, 101));
     const late = kinds.flatMap((kind) => servers.map((replica) => ({ replica, kind })));

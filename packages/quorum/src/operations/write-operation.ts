@@ -203,7 +203,7 @@ export class WriteOperation {
     return effects;
   }
 
-  /** Returns the owner that was asked, or the one that a hint is for. */
+  /** Returns the owner that a request concerns: the replica itself, or the intended owner if the request is a hint. */
   #ownerOf({ replica, hintFor = replica }: Part): Owner | undefined {
     return this.#owners.find(({ name }) => name === hintFor);
   }
@@ -286,13 +286,13 @@ export class WriteOperation {
     return replicas.length - this.#failed.length >= needed || this.#possibleCopies() >= needed;
   }
 
-  /** The copies that would count if every server that has not failed stored the write. */
+  /** Counts the copies that would count towards W if every server that has not failed stored the write. */
   #possibleCopies(): number {
     const mayStore = (server: string): boolean => !this.#failed.includes(server);
     return this.#countCopies(this.#plan.replicas.filter(mayStore), this.#fallbacks.filter(mayStore));
   }
 
-  /** Each owner counts. Fallbacks count once for each machine that has none of these owners. */
+  /** Counts copies towards W. Each owner counts. Fallbacks count once per machine, and only on machines without one of these owners. */
   #countCopies(owners: readonly string[], fallbacks: readonly string[]): number {
     if (fallbacks.length === 0) return owners.length;
     const { machineOf = ownMachine } = this.#plan;

@@ -28,7 +28,7 @@ export type AcceptorReply<Value> =
   | { readonly type: 'outbid'; readonly promised: Ballot };
 
 export interface AcceptorStep<Value> {
-  /** The same object if nothing changed, so that nothing has to be written. */
+  /** The acceptor's new state. It is the same object as before if nothing changed, so that the caller can skip the write to disk. */
   readonly state: AcceptorState<Value>;
   readonly reply: AcceptorReply<Value>;
 }
@@ -47,8 +47,8 @@ export function prepare<Value>(state: AcceptorState<Value>, ballot: Ballot): Acc
 }
 
 /**
- * A ballot that is high enough needs no earlier promise. This is how a value reaches an acceptor that missed the first
- * round.
+ * Accepts the value unless a higher ballot was promised. No earlier `prepare` is needed, so a value can reach an acceptor that
+ * missed the prepare round.
  */
 export function accept<Value>(state: AcceptorState<Value>, ballot: Ballot, value: Value): AcceptorStep<Value> {
   checkStep(state, ballot);

@@ -47,6 +47,9 @@ export function ballotAfter({ counter, proposer }: Ballot): Ballot | undefined {
   return next.length > roundDigits ? undefined : { counter, proposer: `${name}${roundMark}${next}` };
 }
 
-/** Sorts before every character of a proposer's name. Three digits follow it, so names must leave room for them. */
+/**
+ * Separates a proposer's name from a three-digit round number. It sorts before every character that a name may contain. Names
+ * must leave room for this suffix.
+ */
 const roundMark = '!';
 const roundDigits = 3;

@@ -8,7 +8,7 @@ import { compareStamps, type Stamp } from '../versions/stamp.ts';
 import { checkVersion, sameVersion, type Version } from '../versions/version.ts';
 
 export interface OperationMemory<Result> {
-  /** The newest last. */
+  /** The remembered operations, with the newest last. */
   readonly recent: readonly { readonly id: Version; readonly result: Result }[];
   /** The highest stamp among the forgotten operations. */
   readonly forgotten: Stamp | undefined;
@@ -24,9 +24,9 @@ export interface MemoryLimits {
 }
 
 /**
- * The id of a marker entry that no real operation has. As the first entry, it says that the memory has kept each
- * client's highest operation for as long as any operation of that client. {@link remember} does not keep that order,
- * and drops the marker first.
+ * The id of a marker entry, which no real operation has. If the marker is the first entry, the memory guarantees that it has
+ * dropped no client's latest operation before that client's earlier ones. {@link remember} does not guarantee this, so it drops
+ * the marker first.
  */
 const marker: Version = { ms: 0, counter: 0, actor: '0'.repeat(32) };
 const isByClient = ({ recent: [first] }: OperationMemory<unknown>): boolean => first?.id.ms === marker.ms;
@@ -41,15 +41,15 @@ export function recall<Result>(memory: OperationMemory<Result>, id: Version): Re
   const known = memory.recent.find((operation) => sameVersion(operation.id, id));
   if (known !== undefined) return { kind: 'done', result: known.result };
   if (memory.forgotten === undefined || compareStamps(id, memory.forgotten) > 0) return { kind: 'new' };
-  // A client has no applied operation above the highest one that is remembered for it.
+  // The memory keeps each client's latest operation longest, so an id above all remembered ids of that client was never applied.
   const its = isByClient(memory) ? memory.recent.slice(1).filter(({ id: { actor } }) => actor === id.actor) : [];
   const isNew = its.length > 0 && its.every((operation) => compareStamps(operation.id, id) < 0);
   return { kind: isNew ? 'new' : 'forgotten' };
 }
 
 /**
- * Like `remember`, but first drops operations that the same client has followed with a later one. So the next operation
- * of a remembered client is known to be new, however many other clients came in between.
+ * Like `remember`, but first drops operations whose client has a later operation in the memory. So `recall` can tell that the
+ * next operation of a remembered client is new, however many operations of other clients came in between.
  */
 export function rememberLast<Result>(
   memory: OperationMemory<Result>,

@@ -14,12 +14,15 @@ import type { Voters } from './voters.ts';
 
 /** The register's next value, and the result for the caller. */
 export interface Change<Value, Result> {
-  /** If `undefined`, the value stays. A majority still confirms it, so that no later read sees an older one. */
+  /**
+   * The new value, or `undefined` to keep the current one. A majority confirms a kept value too, so that no later read sees an
+   * older one.
+   */
   readonly next?: Value | undefined;
   readonly result: Result;
   /**
-   * True if these voters must not build on the current value. Nothing is proposed, and the operation ends as `outbid`.
-   * Default false.
+   * Set this to true to abandon the change, if these voters must not change the current value. Nothing is proposed, and the
+   * operation ends as `outbid`. Default false.
    */
   readonly leave?: boolean;
 }
@@ -30,7 +33,7 @@ export type RegisterRequest<Value> =
 
 /**
  * - `done`: a majority holds the value from which the result follows.
- * - `unavailable`: nothing was changed: no voter was asked to accept anything new.
+ * - `unavailable`: nothing was changed, because no voter was asked to accept a new value.
  * - `unknown`: the change may take place, now or later, or not at all.
  */
 export type RegisterResult<Value, Result> =
@@ -74,7 +77,7 @@ export interface RegisterOptions<Value = unknown> {
    * then retries above the operations that started meanwhile, which would otherwise outbid it again.
    */
   readonly above?: (() => Ballot | undefined) | undefined;
-  /** Randomness in [0, 1). */
+  /** A source of random numbers in [0, 1), for the pauses between attempts. */
   readonly random: { next(): number };
   /**
    * The longest first pause after being outbid; default 8. It doubles up to three times. It should be about as long as
@@ -161,7 +164,7 @@ export class RegisterOperation<Value, Result> {
     return this.#giveUp('too-few-voters');
   }
 
-  /** The pause is over. */
+  /** Call this when the delay of a `pause` effect has passed. */
   wake(attempt: number): RegisterEffect<Value, Result>[] {
     return this.#phase === 'pausing' && attempt === this.#attempt ? this.#prepare() : [];
   }
@@ -200,7 +203,7 @@ export class RegisterOperation<Value, Result> {
     return this.#ask('accepting', { type: 'accept', ballot, value: this.#outcome.value });
   }
 
-  /** One higher promise makes this attempt unlikely to succeed, and a new attempt costs less than waiting. */
+  /** Abandons the attempt at the first higher promise: it is now unlikely to succeed, and a new attempt costs less than waiting. */
   #outbid(promised: Ballot): RegisterEffect<Value, Result>[] {
     this.#ballot = higherBallot(this.#ballot, promised);
     if (this.#attempt === 0) return this.#prepare();

@@ -10,20 +10,20 @@ import { type Ballot, checkBallot, compareBallots } from './ballot.ts';
 import type { RegisterFailure } from './register-operation.ts';
 import type { Voters } from './voters.ts';
 
-/** `undecided`: run a `RegisterOperation` that changes nothing. */
+/** If the outcome is `undecided`, the caller must run a `RegisterOperation` that changes nothing to get the value. */
 export type RegisterReadResult<Value> =
   | { readonly outcome: 'done'; readonly accepted: Accepted<Value> | undefined }
   | { readonly outcome: 'undecided' }
   | { readonly outcome: 'unavailable'; readonly reason: RegisterFailure };
 
 export type RegisterReadEffect<Value> =
-  /** `ballot` requests the state without the value. A reply that includes the value does no harm. */
+  /** `want: 'ballot'` requests the voter's state without the value. The reply may include the value anyway. */
   | { readonly type: 'query'; readonly to: string; readonly want: 'value' | 'ballot' }
   | { readonly type: 'answer'; readonly result: RegisterReadResult<Value> };
 
 /** An acceptor's state as a reader receives it: an `AcceptorState` that may lack the value. */
 export interface RegisterView<Value> {
-  /** Reads ignore it. */
+  /** Reads ignore the promised ballot. */
   readonly promised?: Ballot | undefined;
   readonly accepted: { readonly ballot: Ballot; readonly value?: Value | undefined } | undefined;
 }
@@ -67,7 +67,7 @@ export class RegisterRead<Value> {
     return first.map((voter, index) => this.#query(voter, index === 0 ? 'value' : 'ballot'));
   }
 
-  /** The state of a voter, as of some moment since the query was sent. */
+  /** Handles a voter's reply, which may show the voter's state at any moment after the query was sent. */
   receive(voter: string, view: RegisterView<Value>): RegisterReadEffect<Value>[] {
     if (this.#answered || !this.#voters.has(voter)) return [];
     checkReply(view);
@@ -154,7 +154,8 @@ export class RegisterRead<Value> {
   }
 
   /**
-   * Each holder is asked once. If none of them delivers the value, the read is `undecided`, and an operation finds it.
+   * Asks the next voter that holds the agreed value. Each voter is asked once. If no voter delivers the value, the read is
+   * `undecided`.
    */
   #askHolder(agreed: RegisterView<Value>): RegisterReadEffect<Value>[] {
     const holder = this.#voters.all.find(

@@ -241,7 +241,7 @@ describe('RegisterRead', () => {
     expect(read.receive('a', accepted(2))).toMatchObject([{ result: { outcome: 'done', accepted: { value: 2 } } }]);
   });
 
-  it('with majorityFirst, asks nobody else if the first majority agrees', () => {
+  it('with majorityFirst, asks no further voter if the first majority agrees', () => {
     const read = new RegisterRead<number>(new Voters(['a', 'b', 'c']), { majorityFirst: true });
     expect(read.start()).toMatchObject([{ to: 'a' }, { to: 'b' }]);
     expect(read.receive('a', accepted(2))).toEqual([]);
@@ -261,7 +261,7 @@ describe('RegisterRead', () => {
     expect(read.receive('c', told(2))).toMatchObject([{ result: { outcome: 'done', accepted: { value: 2 } } }]);
   });
 
-  it('asks another holder when the value does not come, or is not the one agreed on', () => {
+  it('asks another holder if the value does not arrive, or does not belong to the agreed ballot', () => {
     for (const late of ['slow', 'lost', 'older'] as const) {
       const read = new RegisterRead<number>(new Voters(['a', 'b', 'c']));
       read.start();

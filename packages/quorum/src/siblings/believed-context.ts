@@ -11,13 +11,13 @@ export interface Believer {
   readonly actor: string;
   /** True if this actor exists or has existed. */
   readonly isActor: (actor: string) => boolean;
-  /** Roughly the highest counter that any actor can have reached independently of the set; default 0. */
+  /** A rough upper bound on the counter that any actor can have reached, whatever the set contains; default 0. */
   readonly above?: number;
 }
 
 /**
- * How far an actor may be ahead of its counter known here. This is far more than is ever in flight, and far less than
- * the range of counters.
+ * How far a counter in a context may exceed the locally known counter of that actor. The margin is far more than the writes
+ * that can be in flight, and far less than the range of counters.
  */
 const maxAhead = 2 ** 22;
 

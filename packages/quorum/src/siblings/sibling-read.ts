@@ -12,7 +12,7 @@ import type { Version } from '../versions/version.ts';
 
 /** A set as one replica holds it. */
 export interface KnownSet<Content> {
-  /** Equal for equal sets, different for different ones. */
+  /** A digest of the set. Two sets must have the same digest exactly if they are equal. */
   readonly digest: string;
   /** For the receipt: the highest write id in the set. */
   readonly version: Version;
@@ -90,8 +90,8 @@ export class SiblingRead<Content> extends QuorumRead<string, Found<Content>> {
   }
 
   /**
-   * A replica's set only grows. So after a set, a reply of nothing is stale; and after a whole set, so is a bare
-   * digest.
+   * True for a delayed reply. A replica's set only grows, so an empty reply is stale once the replica has reported a set, and a
+   * reply with only a digest is stale once the replica has sent a whole set.
    */
   #isStale({ mark, repair }: Owner<string>, held: KnownSet<Content> | undefined): boolean {
     if (repair === 'acknowledged') return true;

@@ -36,7 +36,7 @@ class Model {
     this.known.set(into, new Set([...this.known.get(into)!, ...this.known.get(from)!]));
   }
 
-  /** The writes that no known write had seen. */
+  /** Returns the writes that this replica knows, except those that the writer of another known write had seen. */
   siblings(actor: string): number[] {
     const known = [...this.known.get(actor)!];
     const replaced = (number: number) => known.some((other) => this.#seen.get(other)!.has(number));

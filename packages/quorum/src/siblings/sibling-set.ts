@@ -13,7 +13,7 @@ import { checkVersion, compareVersions, sameVersion, type Version } from '../ver
 /** Identifies one write for ever. An actor's later writes have higher counters; there may be gaps. */
 export interface Dot {
   readonly actor: string;
-  /** From 1. */
+  /** The counter starts at 1. */
   readonly counter: number;
 }
 
@@ -21,7 +21,7 @@ export interface Dot {
 export type Context = ReadonlyMap<string, number>;
 
 export interface RememberedWrite {
-  /** The same for every try of one write. */
+  /** The id of the write, which stays the same when the write is retried. */
   readonly id: Version;
   readonly dot: Dot;
 }
@@ -34,12 +34,12 @@ export interface SiblingSet<Value> {
   readonly context: Context;
   /** Sorted by id, so that equal sets look equal. Empty if the key is deleted or was never written. */
   readonly siblings: readonly Sibling<Value>[];
-  /** The writes with the highest ids and their dots, including replaced ones. A retried write is recognised here. */
+  /** The writes with the highest ids, including replaced writes, with their dots. The list serves to recognise a retried write. */
   readonly writes: readonly RememberedWrite[];
 }
 
 export interface SiblingWrite<Value> {
-  /** The owner of the key that issues the dot. It must issue one at a time. */
+  /** The owner of the key that issues the dot. The owner must not issue two dots concurrently. */
   readonly actor: string;
   readonly id: Version;
   /** The context that the writer had read. If it is empty, the write replaces nothing. */
@@ -109,7 +109,7 @@ export function writeSibling<Value>(
   };
 }
 
-/** Merges two sets. A sibling of one stays unless the other has seen its write and no longer has it. */
+/** Merges two sets. A sibling of one set is kept unless the other set has seen its write and no longer contains it. */
 export function mergeSiblings<Value>(
   a: SiblingSet<Value>,
   b: SiblingSet<Value>,
@@ -157,7 +157,7 @@ function joined(a: Context, b: Context): Context {
   return all;
 }
 
-/** The result must depend only on the union of the writes, or merging would not be associative. */
+/** Keeps the `max` highest writes. The result must depend only on the union of the writes, or merging would not be associative. */
 function highestWrites(writes: RememberedWrite[], max: number): RememberedWrite[] {
   return writes.sort(compareWrites).slice(Math.max(0, writes.length - max));
 }

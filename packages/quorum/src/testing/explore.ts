@@ -6,7 +6,7 @@ interface Wheel {
   readonly options: number;
 }
 
-/** Runs `once` with every possible sequence of choices. Each choice is a wheel of an odometer, added when the run first reaches it. */
+/** Runs `once` with every possible sequence of choices, counting through them like an odometer with one wheel per choice. */
 export function explore(once: (choose: Choose) => void): void {
   const wheels: Wheel[] = [];
   do {

@@ -33,7 +33,7 @@ export interface Observation {
   readonly began: number;
   ended: number;
   outcome: 'done' | 'unavailable' | 'unknown' | 'pending';
-  /** The count after the addition, or as read. */
+  /** The counter's value after this operation's addition, or the value that the operation read. */
   count: number;
 }
 
@@ -48,7 +48,7 @@ export interface RegisterRunOptions {
    * a new proposer.
    */
   readonly steady?: number;
-  /** The change that an operation makes to the counter; default: adds one, once. */
+  /** The change that an operation makes to the counter; default: `addOnce`. */
   readonly change?: (id: Version) => (current: Counter | undefined) => Change<Counter, number>;
 }
 

@@ -20,7 +20,7 @@ interface Request {
   /** Serves the request at the replica; the function returned delivers the reply to the coordinator. */
   readonly serve: () => () => void;
   readonly fail: (answer: 'refused' | 'unreachable') => void;
-  /** The replica's handling of a copy of this request. */
+  /** Whether the replica served or refused this request. All duplicates of the request get the same treatment. */
   verdict?: 'served' | 'refused';
 }
 
@@ -43,7 +43,7 @@ export class Cluster {
     this.choose = choose;
   }
 
-  /** A plan made with a view of the cluster that may be wrong. */
+  /** Returns a random plan, whose list of down owners need not match the actual faults. */
   anyPlan(needed: number, sloppy: boolean): ReplicaPlan {
     const down = this.names.filter(() => this.choose(6) === 5);
     const servers = [...this.names, ...this.fallbacks];
@@ -67,7 +67,7 @@ export class Cluster {
     return this.#stored.get(name);
   }
 
-  /** Replicas are monotone: an older version never replaces a newer one. Returns what is held now. */
+  /** Stores the version unless the replica holds a newer one. Returns the version that the replica holds afterwards. */
   store(name: string, version: Version): Version {
     const held = newerOf(this.#stored.get(name), version) ?? version;
     this.#stored.set(name, held);
@@ -79,7 +79,7 @@ export class Cluster {
     return this.names.filter((name) => isAtLeast(this.held(name), version)).length;
   }
 
-  /** An order of all replicas, the nearest first. */
+  /** Returns all replicas in an order that `choose` picks. A read treats the first one as the nearest. */
   anyOrder(): string[] {
     const rest = [...this.names];
     return this.names.flatMap(() => rest.splice(this.choose(rest.length), 1));
@@ -270,7 +270,7 @@ export class Writer {
   }
 }
 
-/** A plan of owners alone, all believed up. */
+/** Returns a plan without fallbacks, in which all owners are believed up. */
 export function strictPlan(replicas: readonly string[], needed: number): ReplicaPlan {
   return { replicas, needed, epoch: 1 };
 }

@@ -36,7 +36,7 @@ describe('HybridLogicalClock.issue', () => {
     expect(clock.issue(3)).toEqual({ ms: 10, counter: 2 });
   });
 
-  it('borrows the next millisecond after 65,536 stamps of one, and goes on counting there', () => {
+  it('advances to the next millisecond after 65,536 stamps within one millisecond, and keeps counting', () => {
     const clock = new HybridLogicalClock({ ms: 10, counter: maxStampCounter });
     expect(clock.issue(10)).toEqual({ ms: 11, counter: 0 });
     expect(clock.issue(10)).toEqual({ ms: 11, counter: 1 });
@@ -71,10 +71,10 @@ describe('HybridLogicalClock.issue', () => {
   });
 
   /**
-   * Kulkarni et al. 2014, theorem 2, bounds the lead over physical time. This clock may also borrow milliseconds when its
+   * Kulkarni et al. 2014, theorem 2, bounds the lead over physical time. This clock may also advance a millisecond when its
    * counter runs out.
    */
-  it('never runs ahead of the highest known time, except by borrowed milliseconds', () => {
+  it('never runs ahead of the highest known time, except when its counter overflows into the next millisecond', () => {
     fc.assert(
       fc.property(steps, (history) => {
         const clock = new HybridLogicalClock();

@@ -36,7 +36,7 @@ export class HybridLogicalClock {
     return this.#latest;
   }
 
-  /** A stamp after every one issued or merged before. `wallMs`: milliseconds since 1970 by the local wall clock. */
+  /** Returns a stamp above all stamps issued or merged before. `wallMs` is the local wall time in milliseconds since 1970. */
   issue(wallMs: number): Stamp {
     const ms = wholeMs(wallMs);
     this.#latest = ms > this.#latest.ms ? { ms, counter: 0 } : nextStamp(this.#latest);
@@ -44,7 +44,7 @@ export class HybridLogicalClock {
   }
 
   /**
-   * Merges a received stamp. It never refuses one for being ahead, because later writes here must sort after anything
+   * Merges a received stamp. A stamp is never refused for being ahead, because later local writes must sort after all writes
    * stored elsewhere.
    */
   merge(stamp: Stamp): void {

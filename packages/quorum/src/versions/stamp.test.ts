@@ -39,7 +39,7 @@ describe('nextStamp', () => {
     );
   });
 
-  it('borrows the next millisecond when the counter is exhausted', () => {
+  it('advances to the next millisecond when the counter is exhausted', () => {
     expect(nextStamp({ ms: 7, counter: maxStampCounter })).toEqual({ ms: 8, counter: 0 });
   });
 });

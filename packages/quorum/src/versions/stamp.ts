@@ -14,12 +14,12 @@ export interface Stamp {
 export const maxStampMs: number = 2 ** 48 - 1;
 export const maxStampCounter: number = 2 ** 16 - 1;
 
-/** The stamp before every other. */
+/** The lowest valid stamp. */
 export const zeroStamp: Stamp = { ms: 0, counter: 0 };
 
-/** Negative when `a` is before `b`, zero when equal, positive when after. @throws QuorumError INVALID_VERSION */
+/** Negative if `a` is before `b`, zero if they are equal, positive if `a` is after `b`. @throws QuorumError INVALID_VERSION */
 export function compareStamps(a: Stamp, b: Stamp): number {
-  // `a?.ms` would allocate a number for each comparison.
+  // Check for missing stamps first, because `a?.ms` would allocate a number for each comparison.
   if (a && b) {
     const byMs = difference(a.ms, b.ms);
     const order = byMs === 0 ? difference(a.counter, b.counter) : byMs;
@@ -29,7 +29,7 @@ export function compareStamps(a: Stamp, b: Stamp): number {
   throw notAStamp(hasNumbers(a) ? b : a);
 }
 
-/** Equal infinities, which may stand for a stamp before or after all others, differ by 0. */
+/** Returns `a - b`, but 0 instead of NaN for equal infinities, which callers may use for a stamp before or after all others. */
 function difference(a: number, b: number): number {
   return a === b && a !== undefined ? 0 : a - b;
 }
@@ -55,7 +55,7 @@ function notAStamp(given: unknown): Error {
   );
 }
 
-/** The stamp right after `stamp`; an exhausted counter borrows the next millisecond instead of waiting for it. */
+/** Returns the stamp right after `stamp`. If the counter is at its maximum, the result moves on to the next millisecond. */
 export function nextStamp(stamp: Stamp): Stamp {
   checkStamp(stamp);
   return stamp.counter < maxStampCounter
@@ -63,7 +63,7 @@ export function nextStamp(stamp: Stamp): Stamp {
     : { ms: stamp.ms + 1, counter: 0 };
 }
 
-/** True for a stamp that fits the 48 and 16 bits of the wire and of the disk. */
+/** True if the stamp has a 48-bit time and a 16-bit counter, as the network and disk formats require. */
 export function isStamp(stamp: Stamp): boolean {
   return Boolean(stamp) && inRange(stamp.ms, maxStampMs) && inRange(stamp.counter, maxStampCounter);
 }

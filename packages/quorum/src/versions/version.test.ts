@@ -63,7 +63,7 @@ describe('newerOf', () => {
     );
   });
 
-  it('folds a shuffled history to its highest version', () => {
+  it('reduces a shuffled list of versions to the highest version', () => {
     const histories = fc.array(versions, { minLength: 1, maxLength: 20 });
     fc.assert(
       fc.property(histories, (history) => {

@@ -33,7 +33,7 @@ export function checkVersion(version: Version): void {
     throw notAVersion(version);
 }
 
-/** Without an actor, two writes with equal stamps would count as one. */
+/** Checks that the actor is present. Without an actor, two writes with equal stamps would count as the same write. */
 function hasActor({ actor }: Version): boolean {
   return actor !== undefined && actor !== null;
 }
@@ -46,7 +46,7 @@ function notAVersion(given: unknown): Error {
   );
 }
 
-/** `undefined` (nothing known) loses against every version. */
+/** Returns the newer of two versions. `undefined` counts as older than every version. */
 export function newerOf(a: Version | undefined, b: Version | undefined): Version | undefined {
   if (a === undefined || b === undefined) return a ?? b;
   return compareVersions(a, b) >= 0 ? a : b;
@@ -57,7 +57,7 @@ export function sameVersion(a: Version | undefined, b: Version | undefined): boo
   return compareVersions(a, b) === 0;
 }
 
-/** True when stamp and actor have the form that the wire and the disk can hold. */
+/** True if the stamp and the actor fit the network and disk formats. */
 export function isVersion(version: Version): boolean {
   return isStamp(version) && actorForm.test(version.actor);
 }
