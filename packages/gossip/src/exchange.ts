@@ -11,7 +11,7 @@ import type { Comparison } from './summary.ts';
 
 type Answer = Pick<GossipAck, 'digests' | 'states'>;
 
-/** The digests that open an exchange: this member's first, then all others, or a random sample that fits. */
+/** Returns the digests for a syn: this member's digest first, then those of all other members, or of a random sample if too many. */
 export function digestsToShow(membership: Membership, random: Random): Digest[] {
   const room = gossipLimits.digests - 1;
   const { shared } = membership;
@@ -25,7 +25,7 @@ export function digestsToShow(membership: Membership, random: Random): Digest[] 
  */
 export function answerDigests(membership: Membership, digests: readonly Digest[], random: Random): Answer {
   const states = statesWanted(membership, digests);
-  // A full list may be only a sample of the peer's table, so a missing member means nothing.
+  // A list of the maximum length may be only a sample of the peer's table, so the peer may well know the members that it omits.
   if (digests.length < gossipLimits.digests) states.push(...unmentioned(membership, digests));
   return { digests: digestsWanted(membership, digests), states: fitting(membership, states, random) };
 }
@@ -56,7 +56,7 @@ export function statesAfterSummary(
   return withGroups(statesWanted(membership, [...digests, ...states]), unsent, random);
 }
 
-/** Returns the states that are newer than the digests which a peer requested. */
+/** Returns each local state that is newer than the peer's digest of the same member. */
 export function statesWanted(membership: Membership, wanted: readonly Digest[]): MemberState[] {
   const states: MemberState[] = [];
   for (const digest of wanted) {
@@ -105,8 +105,8 @@ function unmentioned(membership: Membership, digests: readonly Digest[]): Member
 }
 
 /**
- * Limits the states to what a message holds: this member's own, of which no peer has a newer one, and a random sample
- * of the others.
+ * Limits the states to the number that fits into a message. It keeps this member's own state, which no peer knows better, and a
+ * random sample of the other states.
  */
 function fitting(membership: Membership, states: MemberState[], random: Random): MemberState[] {
   if (states.length <= gossipLimits.states) return states;

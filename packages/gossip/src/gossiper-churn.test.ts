@@ -63,7 +63,7 @@ describe('a member that moves', () => {
     expect(cluster.gossiper('m001').members()).toHaveLength(1);
   });
 
-  it('gets replies on its own connection, not at its known address, if it shows another generation or is not alive', () => {
+  it('gets replies on its own connection, not at its known address, if it sends another generation or is not alive', () => {
     const a = newGossiper();
     const b = stateOf('b', { generation: 2 });
     a.receive('b', tell(b), 0);
@@ -106,7 +106,7 @@ describe('a member that is down', () => {
     expect(a.tick(21_000)).toEqual([]);
   });
 
-  it('is evicted from a full table for a new member, longest down first', () => {
+  it('is evicted from a full table for a new member, starting with the member that has been down longest', () => {
     const a = newGossiper({ maxMembers: 2 });
     a.receive('c', tell(stateOf('c')), 0);
     tickThrough(a, 0, 10);

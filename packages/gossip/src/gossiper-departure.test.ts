@@ -57,7 +57,7 @@ describe('leave', () => {
     ]);
   });
 
-  it('makes nextTickAt follow only the rounds, even if other members fall silent', () => {
+  it('stops failure detection, so nextTickAt is the next round even if other members fall silent', () => {
     const a = newGossiper('a');
     for (const id of ['b', 'c', 'd']) a.receive(id, tell(stateOf(id)), 0);
     a.leave(100);
@@ -65,7 +65,7 @@ describe('leave', () => {
     expect(a.nextTickAt).toBe(4000);
   });
 
-  it('sends nothing when alone', () => {
+  it('sends no message if no other member is known', () => {
     const a = newGossiper('a');
     expect(a.leave(0)).toEqual([{ type: 'leave-spread' }]);
     expect(a.activity).toBe('silent');
@@ -189,7 +189,7 @@ describe('forget', () => {
     ]);
   });
 
-  it('bars every generation if given Number.MAX_SAFE_INTEGER', () => {
+  it('blocks every generation of the member if given Number.MAX_SAFE_INTEGER', () => {
     const a = newGossiper('a');
     a.forget('b', Number.MAX_SAFE_INTEGER);
     expect(a.receive('c', tell(stateOf('b', { generation: 999_999 })), 0)).toEqual([]);

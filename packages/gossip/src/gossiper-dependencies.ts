@@ -9,8 +9,8 @@ export interface GossiperDependencies {
    */
   readonly admits?: ((id: string) => boolean) | undefined;
   /**
-   * True for members that get a summary of the table in place of its digests. The
-   * transport must carry the field `summary`. Default: none.
+   * Returns true if the member should get a compact summary of the table instead of digests. The transport must then carry the
+   * field `summary`. Default: no member gets summaries.
    */
   readonly readsSummaries?: ((id: string) => boolean) | undefined;
   /** The bytes that a message takes in the transport, for the option `maxMessageBytes`. Default: its size as JSON. */

@@ -49,14 +49,14 @@ describe('a member that falls silent', () => {
     const a = newGossiper();
     run(a, 0, 60_000, ['b']);
     const happened = run(a, 60_000, 80_000, []);
-    // Last heard at 59 s, plus 3.8 s, at the next tick.
+    // b was last heard at 59 s, so it becomes suspect at the first tick after 59 + 3.8 s.
     expect(brief(happened)).toEqual(['63000 member-suspected b', '65000 member-down b']);
     expect(happened[0]).toMatchObject({
       type: 'member-suspected',
       member: { liveness: 'suspect', lastHeardAt: 59_000 },
     });
     expect((happened[0] as { phi: number }).phi).toBeGreaterThanOrEqual(8);
-    // Twenty deviations beyond the mean; the value is mpmath's.
+    // The silence is twenty standard deviations beyond the mean. The expected value was computed with mpmath.
     expect(a.phi('b', 70_000)).toBeCloseTo(88.560_095_343, 6);
   });
 
@@ -66,11 +66,11 @@ describe('a member that falls silent', () => {
     expect(brief(run(a, 60_000, 90_000, ['c', 'd', 'e']))).toEqual(['63000 member-suspected b', '75000 member-down b']);
   });
 
-  it('has more time to refute in a larger cluster, by log10 of its members', () => {
+  it('stays suspect longer in a larger cluster, by a factor of log10 of the member count', () => {
     const a = newGossiper();
     const others = Array.from({ length: 98 }, (_, index) => `m${index}`);
     run(a, 0, 20_000, ['b', ...others]);
-    // 12 s times log10(100) after the suspicion at 23 s.
+    // b is suspected at 23 s, and declared down 12 s × log10(100) = 24 s later.
     expect(brief(run(a, 20_000, 60_000, others))).toEqual(['23000 member-suspected b', '47000 member-down b']);
   });
 
@@ -88,7 +88,7 @@ describe('a member that falls silent', () => {
       expect(down).toMatchObject({ confirmations });
       return down?.at;
     });
-    // Suspected at 63 s; timeouts of 12, 7, 4.08 and 2 s (Lifeguard).
+    // The suspicion begins at 63 s. Lifeguard's formula gives timeouts of 12, 7, 4.08 and 2 s.
     expect(downAt).toEqual([75_000, 70_000, 67_250, 65_000]);
   });
 
@@ -100,7 +100,7 @@ describe('a member that falls silent', () => {
     expect(brief(run(a, 64_000, 90_000, ['c', 'd', 'e']))).toEqual(['75000 member-down b']);
   });
 
-  it.each([63_500, 80_000])('is alive again when heard of at %i ms', (now) => {
+  it.each([63_500, 80_000])('is alive again when its next heartbeat arrives at %i ms', (now) => {
     const a = newGossiper();
     run(a, 0, 60_000, ['b']);
     run(a, 60_000, now, []);
@@ -127,7 +127,7 @@ describe('a member that falls silent', () => {
     expect(named(80_200)).toEqual([]);
   });
 
-  it('is declared down without a member-suspected event if known only by hearsay and never seen alive', () => {
+  it('is declared down without a member-suspected event if known only through peers and never seen alive', () => {
     const a = newGossiper();
     const happened = run(a, 0, 1000, ['c']);
     a.receive('c', tell([stateOf('ghost', 9)]), 1000);
@@ -162,7 +162,7 @@ describe('a pause of the local process', () => {
     run(a, 60_000, 64_000, ['c']);
     expect(a.member('b')?.liveness).toBe('suspect');
     const happened = run(a, 164_000, 190_000, ['c']);
-    // 12 s from the suspicion at 63 s, of which 0.75 s had run before the pause.
+    // The suspicion began at 63 s and lasts 12 s, of which 0.75 s had passed before the pause.
     const down = happened.find(({ type }) => type === 'member-down');
     expect(down?.at).toBeGreaterThanOrEqual(164_000 + 11_250);
   });
@@ -197,7 +197,7 @@ describe('local health', () => {
     run(a, 0, 60_000, ['b', 'c', 'd']);
     const happened = run(a, 60_000, 120_000, []);
     const suspected = happened.filter(({ type }) => type === 'member-suspected');
-    // Five times 3.8 s of silence at the worst score of 4, instead of 3.8 s.
+    // At the worst health score of 4, a member is suspected after 5 × 3.8 s of silence instead of 3.8 s.
     expect(suspected.map(({ at }) => at)).toEqual([78_250, 78_250, 78_250]);
     expect(a.localHealth).toBe(4);
   });

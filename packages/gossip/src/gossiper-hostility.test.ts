@@ -192,7 +192,7 @@ describe('Gossiper.receive with hostile input', () => {
     expect(refusals).toBeGreaterThan(500);
   });
 
-  it('accepts the unspoiled test message, which adds a new member', () => {
+  it('accepts the test message without any corrupted field, which adds a new member', () => {
     const a = victim();
     const message = spoil('gossip-ack2', ['suspects'], []);
     expect(a.receive('b', message, 20)).toMatchObject([{ type: 'member-joined', member: { id: 'new' } }]);

@@ -80,7 +80,7 @@ describe('an exchange', () => {
     expect(versions(b)).toEqual(versions(a));
   });
 
-  it('requests states by the locally known versions, and omits the ack2 if nothing was requested', () => {
+  it('requests newer states by sending the locally known versions, and omits the ack2 if nothing was requested', () => {
     const a = newGossiper('a');
     a.receive('b', tell(stateOf('b', { heartbeat: 3 })), 0);
     const syn: GossipMessage = {
@@ -186,7 +186,7 @@ describe('a received member state', () => {
     expect(a.member('b')).toMatchObject({ generation: 2, heartbeat: 0 });
   });
 
-  it('with a new address redirects later messages to that address', () => {
+  it('redirects later messages to the member if the state has a new address', () => {
     const a = newGossiper('a');
     a.receive('b', tell(stateOf('b')), 0);
     a.receive('b', tell(stateOf('b', { heartbeat: 2, address: 'b:2' })), 10);

@@ -62,7 +62,7 @@ export class Gossiper {
   #renewedAt = 0;
   /** The number of live members that the current round contacted. */
   #asked = 0;
-  /** Replies since the current round began. */
+  /** The number of replies since the current round began. */
   #answers = 0;
   /** Remaining rounds that announce the leave; meaningful while `spreading-leave`. */
   #leaveRoundsToGo = 0;
@@ -105,7 +105,7 @@ export class Gossiper {
     return this.#activity;
   }
 
-  /** 0 means healthy. The silence that this member allows the others is multiplied by 1 + localHealth. */
+  /** 0 means healthy. The failure detection timeouts of this member are multiplied by 1 + localHealth. */
   get localHealth(): number {
     return this.#health.score;
   }
@@ -132,7 +132,7 @@ export class Gossiper {
     return record === undefined ? undefined : viewOf(record);
   }
 
-  /** How suspicious the member's silence is at `now`, see {@link PhiAccrualDetector}; 0 for this one and for unknown ones. */
+  /** Returns the member's phi at `now` (see {@link PhiAccrualDetector}), or 0 for this member itself and for an unknown id. */
   phi(id: string, now: number): number {
     return this.#membership.record(id)?.liveness.phi(now) ?? 0;
   }
@@ -192,7 +192,7 @@ export class Gossiper {
     return this.#takeIn(from, validation.message, passage.now);
   }
 
-  /** Sets this member's status, which spreads from the next round on. Does nothing once it has left or is silent. */
+  /** Sets this member's status, which spreads from the next round on. Does nothing once the member has left or is silent. */
   setStatus(status: Exclude<MemberStatus, 'left'>): void {
     if (!isMemberStatus(status) || (status as MemberStatus) === 'left') {
       throw new GossipError('INVALID_ARGUMENT', `status must be joining, normal or leaving, got ${String(status)}`);
@@ -202,7 +202,7 @@ export class Gossiper {
     }
   }
 
-  /** Sets this member's address, which spreads from the next round on. Does nothing once it has left or is silent. */
+  /** Sets this member's address, which spreads from the next round on. Does nothing once the member has left or is silent. */
   setAddress(address: string): void {
     if (!isBoundedText(address, gossipLimits.addressBytes)) {
       throw new GossipError('INVALID_ARGUMENT', `address must be text of 1 to ${gossipLimits.addressBytes} bytes`);
@@ -403,7 +403,7 @@ export class Gossiper {
     return effects;
   }
 
-  /** Another process has, or had, this member's id with a later state. Continuing would give one id two sources. */
+  /** Goes silent, because another process has, or had, this member's id with a later state. Two processes must not share one id. */
   #surrender(seen: number): GossipEffect[] {
     this.#activity = 'silent';
     return [{ type: 'generation-conflict', seen }];
@@ -418,7 +418,7 @@ export class Gossiper {
     if (to !== null && this.#readsSummaries(to)) {
       const digests = [toDigest(this.id, this.#membership.self)];
       const syn: GossipSyn = { ...head, type: 'gossip-syn', digests, summary: this.#summaries.summarize() };
-      // Digests can be split, and a summary cannot.
+      // If the summary is too large, fall back to digests, because only digests can be split over several messages.
       if (this.#sizeLimit.allows({ ...syn, suspects: [] })) return syn;
     }
     return { ...head, type: 'gossip-syn', digests: digestsToShow(this.#membership, this.#random) };
@@ -435,8 +435,8 @@ export class Gossiper {
   }
 
   /**
-   * The address in the table counts only for a sender that is alive and shows no other generation. Any other may have
-   * moved, and could never tell its new address if the replies went to the old one.
+   * Returns the known address of the sender, or null to reply on its connection. A sender that is not alive, or that reports
+   * another generation, may have moved, and could never announce its new address if the replies went to the old one.
    */
   #replyAddress(to: string, shown: readonly Digest[]): string | null {
     const record = this.#membership.record(to);

@@ -23,7 +23,7 @@ function recordOf(id: string, liveness: Liveness, left = false): MemberRecord {
   return { state, liveness: judged, leftAt: left ? 0 : null };
 }
 
-/** How often each address is among the peers of 4000 rounds. */
+/** Counts how often each address is chosen in 4000 rounds. */
 function frequencies(others: readonly MemberRecord[], seeds: readonly string[], fanout: number): Map<string, number> {
   const random = new SeededRandom(1);
   const counts = new Map<string, number>();
@@ -63,7 +63,7 @@ describe('choosePeers', () => {
     expect(frequencies(down, [], 3).get('x:1')).toBeCloseTo(0.5, 1);
   });
 
-  it('falls back on a seed when no member is reachable, and now and then otherwise', () => {
+  it('always picks a seed if no member is reachable, and occasionally picks a seed otherwise', () => {
     expect(frequencies([], ['s:1'], 3)).toEqual(new Map([['s:1', expect.closeTo(1, 6)]]));
     const others = ['b', 'c', 'd', 'e'].map((id) => recordOf(id, 'alive'));
     expect(frequencies(others, ['s:1'], 2).get('s:1')).toBeCloseTo(1 / 4, 1);
@@ -98,7 +98,7 @@ describe('choosePeers', () => {
     expect(choosePeers([recordOf('b', 'down', true)], [], 3, new SeededRandom(1))).toEqual({ peers: [], alive: 0 });
   });
 
-  it('stays in bounds with a generator that returns 1', () => {
+  it('picks only valid peers even if the random generator returns 1', () => {
     const others = ['b', 'c'].map((id) => recordOf(id, 'alive'));
     expect(choosePeers(others, ['s:1'], 9, { next: () => 1 }).peers.length).toBe(2);
   });

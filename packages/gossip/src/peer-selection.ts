@@ -32,7 +32,7 @@ export class Seeds {
   readonly #addresses: readonly string[];
   readonly #membership: Membership;
   #candidates: readonly string[] = [];
-  /** The revision of the table for which the candidates were found. */
+  /** The revision of the member table from which the cached seed candidates were computed. */
   #revision = -1;
 
   constructor(addresses: readonly string[], membership: Membership) {
@@ -57,8 +57,8 @@ export function seedCandidates(others: readonly MemberRecord[], seeds: readonly 
 }
 
 /**
- * Draws an expired member to try, so that a partition heals even if it has outlasted `downRetentionMs` and the seeds. All
- * reachable members together try about one in a round.
+ * Picks an expired member to contact, so that a partition heals even if it has outlasted `downRetentionMs` and the seeds are
+ * gone. All reachable members together contact about one expired member per round.
  */
 export function chooseExpired(expired: ExpiredMembers, reachable: number, random: Random): Peer | undefined {
   if (random.next() >= 1 / (reachable + 1)) return undefined;

@@ -4,12 +4,12 @@ export interface Random {
   next(): number;
 }
 
-/** Draws one item uniformly; `undefined` if there is none. */
+/** Draws one item uniformly; `undefined` if the list is empty. */
 export function pickOne<T>(random: Random, items: readonly T[]): T | undefined {
   return items[indexBelow(random, items.length)];
 }
 
-/** At most `count` distinct items in random order: the head of a Fisher–Yates shuffle of a copy. */
+/** Returns at most `count` distinct items in random order, by a partial Fisher–Yates shuffle of a copy. */
 export function sample<T>(random: Random, items: readonly T[], count: number): T[] {
   const pool = [...items];
   const taken = Math.min(count, pool.length);

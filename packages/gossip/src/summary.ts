@@ -41,7 +41,7 @@ export class Summaries {
     this.#membership = membership;
   }
 
-  /** @param count the number of groups. An answer must have as many as the summary that it answers */
+  /** @param count the number of groups. A reply must use as many groups as the peer's summary */
   summarize(count: number = this.#fittingCount()): GroupSummary[] {
     return this.#groupsOf(count).map(({ members, hash: begun }) => {
       const hash = begun.copy();
@@ -70,7 +70,7 @@ export class Summaries {
     return Math.min(gossipLimits.summary, Math.ceil((this.#membership.others.length + 1) / membersInGroup));
   }
 
-  /** Members that have left are in no group, because each table drops them at another time. */
+  /** Divides the members into `count` groups. Members that have left are excluded, because each peer drops them at a different time. */
   #groupsOf(count: number): readonly Group[] {
     const membership = this.#membership;
     if (count === 0) return [];
@@ -88,7 +88,7 @@ export class Summaries {
   }
 }
 
-/** Returns undefined if the peer's states differ from the group's in more than a few heartbeats each. */
+/** Returns the peer's newer states in the group, or undefined if the states differ in anything but a few heartbeats each. */
 function newerIn(theirs: GroupSummary, { members, hash: begun }: Group): MemberState[] | undefined {
   if (theirs.digits.length !== members.length) return undefined;
   const hash = begun.copy();
@@ -100,18 +100,18 @@ function newerIn(theirs: GroupSummary, { members, hash: begun }: Group): MemberS
     const heartbeat = state.heartbeat + lead;
     hash.add(heartbeat);
     if (lead <= 0) continue;
-    // A spread is slow, and this runs for every heartbeat of every member.
+    // Copy field by field, because an object spread is slow and this runs for every heartbeat of every member.
     newer.push({ id: state.id, generation: state.generation, heartbeat, status: state.status, address: state.address });
   }
   return hash.value === theirs.hash ? newer : undefined;
 }
 
-/** Two lanes of multiply and xorshift. It is part of the protocol: peers must compute the same values. */
+/** A hash of two 32-bit halves, each mixed by multiply and xorshift. It is part of the protocol: peers must compute the same values. */
 class Hash {
   #low = 0x243f6a88;
   #high = 0x13198a2e;
 
-  /** 48 bits. */
+  /** The hash as a 48-bit integer. */
   get value(): number {
     return (this.#high >>> 16) * 2 ** 32 + (this.#low >>> 0);
   }

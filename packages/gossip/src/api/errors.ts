@@ -1,6 +1,6 @@
 /**
- * A peer never causes an exception: its bad messages result in a `refused` effect. Only the member over UDP has the codes
- * `LISTEN_FAILED` and `ID_CONFLICT`.
+ * A peer never causes an exception: its bad messages result in a `refused` effect. Only the UDP member (`startMember`) uses the
+ * codes `LISTEN_FAILED` and `ID_CONFLICT`.
  */
 export type GossipErrorCode = 'INVALID_OPTION' | 'INVALID_ARGUMENT' | 'LISTEN_FAILED' | 'ID_CONFLICT';
 

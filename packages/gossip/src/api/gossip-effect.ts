@@ -2,7 +2,7 @@ import type { GossipMessage } from '../messages/gossip-message.ts';
 import type { MemberState, MemberStatus } from '../messages/member-state.ts';
 import type { RefusalReason } from '../messages/message-validation.ts';
 
-/** One member's opinion of another. It is never gossiped as a fact. */
+/** One member's local opinion of whether another member is running. Peers never adopt this opinion as a fact. */
 export type Liveness = 'alive' | 'suspect' | 'down';
 
 /** The local view of a member. It is a snapshot that later events do not change. */
@@ -13,7 +13,7 @@ export interface MemberView extends MemberState {
    * - `down`: it was suspect for too long, or has left.
    */
   readonly liveness: Liveness;
-  /** When its state last advanced, in monotonic milliseconds; for a member known by hearsay, when it became known. */
+  /** When the member's state last advanced, in monotonic milliseconds. For a member known only through peers: when it became known. */
   readonly lastHeardAt: number;
 }
 

@@ -7,7 +7,7 @@ export interface GossipStatistics {
   readonly messagesReceived: number;
   /** Messages refused, by reason. */
   readonly refusals: Readonly<Record<RefusalReason, number>>;
-  /** Pauses of this process, which did not count as silence of the others. */
+  /** The number of times that this process was paused. A pause does not count as silence of the other members. */
   readonly pauses: number;
   /** Ticks that came more than one and a half heartbeat intervals after the one before. */
   readonly lateTicks: number;

@@ -17,21 +17,21 @@ export interface GossiperOptions {
   readonly clusterId: string;
   /** Where the others reach this member, 1 to 255 bytes. */
   readonly address: string;
-  /** Restart counter, at least 1, durably raised by the caller before each start. */
+  /** A restart counter, at least 1. The caller must increment and persist it before each start. */
   readonly generation: number;
-  /** Default `joining`. */
+  /** The member's initial status. Default `joining`. */
   readonly status?: Exclude<MemberStatus, 'left'> | undefined;
   /** Addresses to contact at the start, and whenever no member is reachable. Default none. */
   readonly seeds?: readonly string[] | undefined;
   /** Milliseconds between two rounds. Default 1000. */
   readonly heartbeatIntervalMs?: number | undefined;
-  /** Members asked in each round. Default 3. */
+  /** The number of members to contact in each round. Default 3. */
   readonly fanout?: number | undefined;
-  /** Phi at which silence becomes suspicion. Default 8. */
+  /** A silent member becomes suspect when its phi reaches this value. Default 8. */
   readonly phiThreshold?: number | undefined;
-  /** The minimum deviation of arrivals, in milliseconds. Default half a heartbeat interval. */
+  /** The minimum standard deviation of the intervals between heartbeats, in milliseconds. Default half a heartbeat interval. */
   readonly minDeviationMs?: number | undefined;
-  /** Arrival intervals remembered per member. Default 128. */
+  /** The number of intervals between heartbeats that the failure detector keeps for each member. Default 128. */
   readonly arrivalWindow?: number | undefined;
   /** The number of peers whose confirmations shorten a suspicion to `suspicionMinMs`. Default 3. */
   readonly confirmations?: number | undefined;
@@ -44,10 +44,7 @@ export interface GossiperOptions {
   readonly suspicionMaxMs?: number | undefined;
   /** A longer gap between two ticks counts as a pause of this process. Default 2 heartbeat intervals. */
   readonly maxLocalPauseMs?: number | undefined;
-  /**
-   * The worst local health score. The silence allowed to others is multiplied by 1 + score. Default 4; 0 switches it
-   * off.
-   */
+  /** The maximum local health score. Failure detection timeouts are multiplied by 1 + score. Default 4; 0 disables this scaling. */
   readonly maxLocalHealth?: number | undefined;
   /** How long a member that left stays in the table and is gossiped, in milliseconds. Default 60 heartbeat intervals. */
   readonly leftRetentionMs?: number | undefined;
@@ -63,7 +60,7 @@ export interface GossiperOptions {
    * is split into several. The transport must carry the field `summary`. Default Infinity.
    */
   readonly maxMessageBytes?: number | undefined;
-  /** How far a generation may rise at once; unknown members count as 0. Default 1,000,000. */
+  /** The largest accepted increase of a member's generation in one step. An unknown member counts as generation 0. Default 1,000,000. */
   readonly maxGenerationJump?: number | undefined;
   /** The members that an earlier run had forgotten ({@link Gossiper.forgotten}). Default none. */
   readonly forgotten?: readonly ForgottenMember[] | undefined;
@@ -72,7 +69,7 @@ export interface GossiperOptions {
 /** {@link GossiperOptions} with all defaults filled in. */
 export type ResolvedOptions = { readonly [Name in keyof GossiperOptions]-?: Exclude<GossiperOptions[Name], undefined> };
 
-/** Fills in the defaults. @throws GossipError `INVALID_OPTION`, naming the option, what it needs and what it got. */
+/** Fills in the defaults. @throws GossipError `INVALID_OPTION`, with the option's name, its rule and the given value. */
 export function resolveOptions(options: GossiperOptions): ResolvedOptions {
   const heartbeatIntervalMs = options.heartbeatIntervalMs ?? 1000;
   const suspicionMinMs = options.suspicionMinMs ?? 2 * heartbeatIntervalMs;
@@ -158,7 +155,7 @@ interface NumberRange {
   readonly integer: boolean;
 }
 
-/** Infinity switches a limit off. */
+/** Validates an option that is a limit. Infinity is allowed, and means no limit. */
 function requireLimit(name: string, value: number, range: NumberRange): void {
   if (value !== Number.POSITIVE_INFINITY) requireNumber(name, value, range);
 }

@@ -12,12 +12,12 @@ export class LocalHealth {
     this.#worst = worst;
   }
 
-  /** From 0 (healthy) to `worst`. */
+  /** The score ranges from 0 (healthy) to `worst`. */
   get score(): number {
     return this.#score;
   }
 
-  /** Multiplies the silence that this member allows the others. */
+  /** The factor by which this member lengthens its failure detection timeouts. */
   get timeoutFactor(): number {
     return this.#score + 1;
   }
@@ -34,7 +34,7 @@ export class LocalHealth {
   closeRound(outcome: 'answered' | 'unanswered' | 'idle'): void {
     const troubles = this.#troubles + (outcome === 'unanswered' ? 1 : 0);
     this.#troubles = 0;
-    // One round is one piece of evidence, however many signs it showed.
+    // A round raises the score by at most one, however many signs of trouble it had.
     if (troubles > 0) this.#score = Math.min(this.#worst, this.#score + 1);
     else if (outcome === 'answered') this.#score = Math.max(0, this.#score - 1);
   }

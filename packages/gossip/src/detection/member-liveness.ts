@@ -24,7 +24,7 @@ export class MemberLiveness {
   #liveness: Liveness;
   /** Null while the member is alive. It is kept when the member is down, to report the number of confirmations. */
   #suspicion: Suspicion | null;
-  /** True if the member is suspect only because it is known by hearsay. That suspicion is not gossiped. */
+  /** True if the member is suspect only because it is known only through peers. That suspicion is not gossiped. */
   #unproven: boolean;
   #convictedAt = Number.POSITIVE_INFINITY;
 
@@ -61,7 +61,7 @@ export class MemberLiveness {
     return this.#detector.phi(now);
   }
 
-  /** The member's state has advanced. */
+  /** Records that the member's state has advanced, which is a sign of life. */
   heard(now: number): void {
     this.#detector.arrived(now);
     this.#liveness = 'alive';
@@ -91,13 +91,13 @@ export class MemberLiveness {
     return 'down';
   }
 
-  /** When the liveness changes if nothing is heard; never, if the member is down. */
+  /** Returns the time at which the liveness changes if the member stays silent, or Infinity if the member is already down. */
   deadline(timeoutFactor: number): number {
     if (this.#liveness === 'down') return Number.POSITIVE_INFINITY;
     return this.#suspicion?.deadline ?? this.#detector.lastArrivalAt + timeoutFactor * this.#detector.timeoutMs;
   }
 
-  /** The member has left: it is down without a suspicion. */
+  /** Marks a member that has left as down, without suspecting it first. */
   leave(): void {
     this.#liveness = 'down';
     this.#convictedAt = Number.POSITIVE_INFINITY;

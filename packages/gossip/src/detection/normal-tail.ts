@@ -8,10 +8,10 @@ const logSqrtTwoPi = 0.5 * Math.log(2 * Math.PI);
 /** From this many deviations on, the continued fraction replaces the power series, which suffers from cancellation. */
 const seriesLimit = 3;
 
-/** Enough levels for full precision from {@link seriesLimit} upwards; larger z converges faster. */
+/** This depth of the continued fraction gives full precision from {@link seriesLimit} upwards. It converges faster for larger z. */
 const fractionDepth = 80;
 
-/** Each step doubles the correct digits, so a handful is enough. */
+/** Each step of Newton's method doubles the number of correct digits, so this limit is ample. */
 const maxIterations = 30;
 
 /** Phi after a silence of `deviations` standard deviations beyond the mean. Never negative, rises without bound. */

@@ -33,12 +33,12 @@ describe('PhiAccrualDetector', () => {
     expect(detector.timeoutMs).toBeCloseTo(3806, 0);
   });
 
-  it('has the same timeout of about 4 s before the first arrival', () => {
+  it('starts with a timeout of about 4 s before the first arrival', () => {
     const detector = after([]);
     expect(detector.timeoutMs).toBeCloseTo(3806, 0);
   });
 
-  it('has phi 0.3 at the mean: half of the arrivals come later', () => {
+  it('reports phi 0.3 after the mean interval, because half of the arrivals come later', () => {
     expect(after(regular).phi(200_000 + 1000)).toBeCloseTo(Math.log10(2), 9);
   });
 

@@ -5,16 +5,16 @@ import { deviationsOfPhi, phiOfDeviations } from './normal-tail.ts';
 export interface PhiAccrualOptions {
   /** The expected milliseconds between two arrivals, used until real intervals are known. */
   readonly expectedIntervalMs: number;
-  /** Phi from which the silence counts as suspicious: at 8, one in 10^8 of such silences is a late arrival. */
+  /** A silence is suspicious from this phi on. At 8, the chance that an arrival is merely this late is 1 in 10^8. */
   readonly threshold: number;
   /**
    * The minimum standard deviation, in milliseconds. Without it, perfectly regular arrivals would make the detector
    * oversensitive.
    */
   readonly minDeviationMs: number;
-  /** Intervals remembered, at least 2. */
+  /** The number of recent intervals to keep, at least 2. */
   readonly windowSize: number;
-  /** A longer interval counts as this long, in milliseconds, so that one outage does not raise the timeout to hours. */
+  /** Longer intervals are capped at this many milliseconds, so that one outage does not raise the timeout to hours. */
   readonly maxIntervalMs: number;
 }
 
@@ -63,7 +63,7 @@ export class PhiAccrualDetector {
     this.#timeoutMs = this.#threshold();
   }
 
-  /** How suspicious the silence is at `now`; 0 is not at all. */
+  /** Returns the suspicion level of the silence at `now`. 0 means no suspicion. */
   phi(now: number): number {
     const silence = Math.max(0, now - this.#lastArrivalAt);
     return phiOfDeviations((silence - this.#window.meanMs) / this.#deviationMs);

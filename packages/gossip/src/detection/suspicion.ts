@@ -3,7 +3,7 @@
  * only this observer is cut off, and shrinks with each distinct peer that suspects the same member.
  */
 
-/** The bounds of a suspicion, in milliseconds, and how many peers' confirmations bring it to the lower one. */
+/** The minimum and maximum time from suspect to down, in milliseconds, and the number of confirmations that gives the minimum. */
 export interface SuspicionBounds {
   readonly minMs: number;
   readonly maxMs: number;
@@ -20,7 +20,7 @@ export function suspicionTimeoutMs(bounds: SuspicionBounds, confirmations: numbe
 
 export class Suspicion {
   readonly #bounds: SuspicionBounds;
-  /** Holds at most `expectedConfirmations` ids. */
+  /** The peers that have confirmed the suspicion, at most `expectedConfirmations` of them. */
   readonly #confirmedBy = new Set<string>();
   #startedAt: number;
 
@@ -33,7 +33,7 @@ export class Suspicion {
     return this.#confirmedBy.size;
   }
 
-  /** The peer suspects the member too. Each peer counts once. */
+  /** Records that the peer suspects the member too. Each peer counts once. */
   confirm(peer: string): void {
     if (this.#confirmedBy.size < this.#bounds.expectedConfirmations) this.#confirmedBy.add(peer);
   }

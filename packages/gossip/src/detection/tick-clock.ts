@@ -1,4 +1,4 @@
-/** The state of this process, derived from the time since the last tick. */
+/** The current time, and whether this process was paused or late since the last tick. */
 export interface Passage {
   /** The current time. It never goes backwards. */
   readonly now: number;

@@ -7,7 +7,7 @@ import type { MemberState } from '../messages/member-state.ts';
  */
 export class ExpiredMembers {
   readonly #capacity: number;
-  /** In order of insertion. */
+  /** The map keeps insertion order, so its first entry is the oldest. */
   readonly #byId = new Map<string, MemberState>();
 
   constructor(capacity: number) {
@@ -32,7 +32,7 @@ export class ExpiredMembers {
     this.#byId.delete(id);
   }
 
-  /** The oldest first. */
+  /** Returns the states, oldest first. */
   list(): MemberState[] {
     return [...this.#byId.values()];
   }

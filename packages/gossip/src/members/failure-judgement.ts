@@ -8,9 +8,9 @@ import type { Membership } from './membership.ts';
 export class FailureJudgement {
   readonly #membership: Membership;
   readonly #options: ResolvedOptions;
-  /** A superset of the members that `accused` returns. */
+  /** The members that may be suspect or down. `accused` checks only these, instead of the whole table. */
   readonly #doubted = new Set<MemberRecord>();
-  /** No liveness changes before this time, whatever the timeout factor. */
+  /** No member's liveness can change before this time, whatever the timeout factor. */
   #quietUntil = Number.POSITIVE_INFINITY;
 
   constructor(membership: Membership, options: ResolvedOptions) {
@@ -33,7 +33,7 @@ export class FailureJudgement {
     if (deadline !== undefined && deadline < this.#quietUntil) this.#quietUntil = deadline;
   }
 
-  /** The peer suspects the member too. */
+  /** Records that `peer` suspects the member `id` too. */
   confirm(id: string, peer: string): void {
     this.#membership.record(id)?.liveness.confirm(peer);
     this.watch(id);

@@ -3,9 +3,9 @@ import type { MemberLiveness } from '../detection/member-liveness.ts';
 import type { MemberState } from '../messages/member-state.ts';
 
 export interface MemberRecord {
-  /** Replaced by newer ones, never changed in place. */
+  /** The member's latest known state. The object is replaced by a newer one, and never changed in place. */
   state: MemberState;
-  /** Replaced when the member restarts, because a new process has new arrival intervals. */
+  /** The failure detection state. It is replaced when the member restarts, because a new process has new arrival intervals. */
   liveness: MemberLiveness;
   /** The time at which the member's leave became known here; null unless its status is `left`. */
   leftAt: number | null;

@@ -30,7 +30,7 @@ export class Membership {
   readonly #admits: (id: string) => boolean;
   readonly #rhythm: PhiAccrualOptions;
   readonly #records = new Map<string, MemberRecord>();
-  /** Replaced, never changed in place. */
+  /** The other members, sorted by id. The array is replaced on every change, and never changed in place. */
   #sorted: readonly MemberRecord[] = [];
   readonly #left = new Set<MemberRecord>();
   readonly #tombstones: Tombstones;
@@ -64,8 +64,8 @@ export class Membership {
   }
 
   /**
-   * The other members that peers are told of unasked. If members expire, these are only those that are alive or have
-   * left. Otherwise each new member would learn the dead ones, and pass them on to the next before they expire.
+   * The other members whose states are sent to peers without a request. If `downRetentionMs` is set, these are only the members
+   * that are alive or have left. Otherwise each new member would learn of dead members, and pass them on before they expire.
    */
   get shared(): readonly MemberRecord[] {
     if (this.#options.downRetentionMs === Number.POSITIVE_INFINITY) return this.#sorted;
@@ -91,7 +91,7 @@ export class Membership {
     return this.#records.get(id)?.state ?? this.#tombstones.get(id)?.leftState ?? this.expired.get(id);
   }
 
-  /** The known version of a member, from which jumps are measured: (0, 0) if nothing is known. */
+  /** Returns the known version of a member, or (0, 0) if the member is unknown. The limits on version jumps apply relative to it. */
   versionOf(id: string): Version {
     const state = this.state(id);
     if (state !== undefined) return state;
@@ -104,7 +104,7 @@ export class Membership {
     return !this.bars(id, generation) && this.#admits(id);
   }
 
-  /** True if the table has a free place, or a member that is down and can give up its place. */
+  /** True if the table has a free slot, or a down member that can be evicted. */
   get hasRoom(): boolean {
     return this.#records.size < this.#options.maxMembers || this.#longestDown() !== undefined;
   }
@@ -115,7 +115,7 @@ export class Membership {
     return tombstone !== undefined && tombstone.generation >= generation;
   }
 
-  /** True if the member was removed by `forget`. Unlike one that left, it gets no more replies. */
+  /** True if the member was removed by `forget`. Such a member gets no more replies, unlike a member that left. */
   banned(id: string): boolean {
     return this.#tombstones.get(id)?.leftState === null;
   }
@@ -129,7 +129,7 @@ export class Membership {
     if (!isSameButHeartbeat(previous, this.self)) this.revision += 1;
   }
 
-  /** True for a state of this member that is later than its own: another process has, or had, this member's id. */
+  /** True if the state has this member's id but is newer than its own state. Another process then has, or had, the same id. */
   isLaterSelf(state: MemberState): boolean {
     return state.id === this.self.id && compareStates(state, this.self) > 0;
   }
@@ -190,7 +190,7 @@ export class Membership {
   }
 
   #meet(state: MemberState, acquaintance: Acquaintance, now: number): GossipEffect[] | undefined {
-    // An unknown member that has already left is ignored. Keeping it would pass it on to new members for ever.
+    // Ignore an unknown member that has already left. Otherwise its state would be passed on to new members for ever.
     if (state.status === 'left' || !this.welcomes(state.id, state.generation)) return [];
     const last = this.expired.get(state.id);
     if (last !== undefined && compareStates(state, last) <= 0) return [];
@@ -231,8 +231,8 @@ export class Membership {
   }
 
   /**
-   * A member known by hearsay gets the longest time to prove itself alive. The number of peers that could confirm is
-   * not known yet either.
+   * Creates the failure detection state of a member. A member known only through peers gets the longest suspicion timeout to
+   * prove itself alive, also because the number of peers that could confirm a suspicion is not known yet.
    */
   #newLiveness(acquaintance: Acquaintance, now: number): MemberLiveness {
     const { suspicionMinMs, suspicionMaxMs, confirmations } = this.#options;
@@ -266,8 +266,8 @@ function isSameButHeartbeat(a: MemberState, b: MemberState): boolean {
 }
 
 /**
- * Returns the events between `previous` and the record's state. A higher heartbeat alone, by far the most common
- * change, gives none.
+ * Returns the events for the change from `previous` to the record's state. A higher heartbeat alone, by far the most common
+ * change, gives no event.
  */
 function describeChange(record: MemberRecord, previous: MemberState, wasAlive: boolean): GossipEffect[] {
   const { generation, status, address } = record.state;

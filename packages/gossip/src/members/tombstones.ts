@@ -12,7 +12,7 @@ export interface MemberTombstone extends ForgottenMember {
  */
 export class Tombstones {
   readonly #capacity: number;
-  /** In order of insertion. */
+  /** The map keeps insertion order, so its first entry is the oldest. */
   readonly #byId = new Map<string, MemberTombstone>();
 
   constructor(capacity: number, forgotten: readonly ForgottenMember[]) {

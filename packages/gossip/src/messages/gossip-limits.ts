@@ -3,19 +3,19 @@
  * refuse valid messages from one with a higher limit. Codecs check the same numbers before they allocate.
  */
 export const gossipLimits = {
-  /** Bytes of UTF-8 in a member id or a cluster id. */
+  /** The maximum number of UTF-8 bytes in a member id or a cluster id. */
   idBytes: 64,
-  /** Bytes of UTF-8 in an address. */
+  /** The maximum number of UTF-8 bytes in an address. */
   addressBytes: 255,
-  /** Digests in one message. A larger table is sent in random samples. */
+  /** The maximum number of digests in one message. A larger table is sent in random samples. */
   digests: 256,
-  /** States in one message. */
+  /** The maximum number of states in one message. */
   states: 256,
-  /** Groups in a summary. */
+  /** The maximum number of groups in a summary. */
   summary: 64,
-  /** Digits in one group of a summary. */
+  /** The maximum number of heartbeat digits in one group of a summary. */
   digits: 1024,
-  /** Suspected members named in one message. */
+  /** The maximum number of suspected members named in one message. */
   suspects: 64,
   /** The maximum number of forgotten members, and separately of expired members. Beyond this, the oldest entry is dropped. */
   tombstones: 4096,

@@ -38,14 +38,14 @@ export interface GossipSyn extends MessageHead {
 /** Answers a {@link GossipSyn}. */
 export interface GossipAck extends MessageHead {
   readonly type: 'gossip-ack';
-  /** The sender requests states that are newer than these. */
+  /** The versions that the sender holds of the members for which it requests newer states. */
   readonly digests: readonly Digest[];
   readonly states: readonly MemberState[];
   /** Present if the syn had a summary. */
   readonly summary?: readonly GroupSummary[] | undefined;
 }
 
-/** Closes an exchange; also sent unasked by a member that leaves. */
+/** The last message of an exchange. A leaving member also sends it on its own, to announce the leave. */
 export interface GossipAck2 extends MessageHead {
   readonly type: 'gossip-ack2';
   readonly states: readonly MemberState[];

@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { ageAgainst, compareStates, isMemberStatus, type MemberState, mergeStates } from './member-state.ts';
 
-/** Few distinct values, so that equal versions with different contents come up all the time. */
+/** Generates states from few distinct values, so that equal versions with different contents occur often. */
 const anyState: fc.Arbitrary<MemberState> = fc.record({
   id: fc.constant('a'),
   generation: fc.integer({ min: 1, max: 3 }),
@@ -72,9 +72,12 @@ describe('ageAgainst', () => {
     [state(1, 5, 'left'), 1, 6, 'newer'],
     [state(1, 5, 'left'), 1, 5, 'same'],
     [state(1, 5, 'left'), 2, 0, 'older'],
-  ] as const)('%j against generation %i, heartbeat %i is %s', (held, generation, heartbeat, age) => {
-    expect(ageAgainst(held, { id: 'a', generation, heartbeat })).toBe(age);
-  });
+  ] as const)(
+    'the state %j, compared with a digest of generation %i and heartbeat %i, is %s',
+    (held, generation, heartbeat, age) => {
+      expect(ageAgainst(held, { id: 'a', generation, heartbeat })).toBe(age);
+    },
+  );
 });
 
 describe('isMemberStatus', () => {

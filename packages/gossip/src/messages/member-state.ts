@@ -16,7 +16,7 @@ export interface Digest {
   readonly heartbeat: number;
 }
 
-/** One member's state as it travels. Never changed in place: a newer state is a new object. */
+/** One member's state as it is sent in messages. It is never changed in place: a newer state is a new object. */
 export interface MemberState extends Digest {
   readonly status: MemberStatus;
   /** Where the member is reached, in whatever form the transport understands. */

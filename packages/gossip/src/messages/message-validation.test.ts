@@ -38,22 +38,22 @@ describe('validateMessage', () => {
   });
 
   it.each([
-    ['nothing', undefined, 'malformed message'],
-    ['a text', 'gossip-syn', 'malformed message'],
+    ['undefined', undefined, 'malformed message'],
+    ['a string', 'gossip-syn', 'malformed message'],
     ['an unknown type', { ...syn, type: 'gossip-fin' }, 'malformed type'],
     ['a type that is an object', { ...syn, type: {} }, 'malformed type'],
     ['no cluster', { ...syn, clusterId: undefined }, 'malformed clusterId'],
     ['another cluster', { ...syn, clusterId: 'c2' }, 'foreign-cluster clusterId'],
-    ['digests that are no list', { ...syn, digests: { length: 1, 0: digest } }, 'malformed digests'],
+    ['digests that are not an array', { ...syn, digests: { length: 1, 0: digest } }, 'malformed digests'],
     ['a digest that is null', { ...syn, digests: [null] }, 'malformed digests[0]'],
     ['a hole among the digests', { ...syn, digests: [, digest] }, 'malformed digests[0]'],
     ['an id that is a number', { ...syn, digests: [{ ...digest, id: 7 }] }, 'malformed digests[0].id'],
     ['an id of 65 bytes', { ...syn, digests: [{ ...digest, id: 'a'.repeat(65) }] }, 'malformed digests[0].id'],
     ['an id twice', { ...syn, digests: [digest, digest] }, 'malformed digests[1].id repeated'],
-    ['a fraction', { ...syn, digests: [{ ...digest, heartbeat: 1.5 }] }, 'malformed digests[0].heartbeat'],
-    ['2^53', { ...syn, digests: [{ ...digest, heartbeat: 2 ** 53 }] }, 'malformed digests[0].heartbeat'],
-    ['a negative', { ...syn, digests: [{ ...digest, generation: -1 }] }, 'malformed digests[0].generation'],
-    ['a bigint', { ...syn, digests: [{ ...digest, generation: 5n }] }, 'malformed digests[0].generation'],
+    ['a fractional heartbeat', { ...syn, digests: [{ ...digest, heartbeat: 1.5 }] }, 'malformed digests[0].heartbeat'],
+    ['a heartbeat of 2^53', { ...syn, digests: [{ ...digest, heartbeat: 2 ** 53 }] }, 'malformed digests[0].heartbeat'],
+    ['a negative generation', { ...syn, digests: [{ ...digest, generation: -1 }] }, 'malformed digests[0].generation'],
+    ['a bigint as generation', { ...syn, digests: [{ ...digest, generation: 5n }] }, 'malformed digests[0].generation'],
     ['no suspects', { ...syn, suspects: undefined }, 'malformed suspects'],
     ['a suspect that is empty', { ...syn, suspects: [''] }, 'malformed suspects[0]'],
     ['an unknown status', { ...ack2, states: [{ ...state, status: 'dead' }] }, 'malformed states[0].status'],
@@ -98,7 +98,7 @@ describe('validateMessage', () => {
       { id: 'new', generation: 2 ** 53 - 1, heartbeat: 0 },
       'generation-jump digests[0].generation',
     ],
-  ])('bounds the generation of %s', (_, version, reason) => {
+  ])('applies the limit on generation jumps to %s', (_, version, reason) => {
     expect(reasonOf({ ...syn, digests: [version] })).toBe(reason);
   });
 
@@ -108,7 +108,7 @@ describe('validateMessage', () => {
     ['a new generation, at the limit', 6, 2 ** 32, 'valid'],
     ['a new generation, above the limit', 6, 1 + 2 ** 32, 'heartbeat-jump digests[0].heartbeat'],
     ['an old generation, which changes nothing', 4, 2 ** 53 - 1, 'valid'],
-  ])('bounds the heartbeat of %s', (_, generation, heartbeat, reason) => {
+  ])('applies the limit on heartbeat jumps to %s', (_, generation, heartbeat, reason) => {
     expect(reasonOf({ ...syn, digests: [{ id: 'known', generation, heartbeat }] })).toBe(reason);
   });
 

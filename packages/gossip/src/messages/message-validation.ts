@@ -12,7 +12,7 @@ import { type Digest, isMemberStatus, type MemberState } from './member-state.ts
 export interface ValidationContext {
   readonly clusterId: string;
   readonly maxGenerationJump: number;
-  /** The known version of a member, from which jumps are measured; (0, 0) for an unknown member. */
+  /** Returns the known version of a member, or (0, 0) if the member is unknown. The limits on version jumps apply relative to it. */
   versionOf(id: string): { readonly generation: number; readonly heartbeat: number };
 }
 
@@ -24,9 +24,9 @@ export type RefusalReason =
   | 'oversized'
   /** The message belongs to another cluster. */
   | 'foreign-cluster'
-  /** A generation is further ahead than restarts can explain. */
+  /** A member's generation has risen by more than `maxGenerationJump`. */
   | 'generation-jump'
-  /** A heartbeat is further ahead than time can explain. */
+  /** A member's heartbeat has risen by more than `gossipLimits.heartbeatJump`. */
   | 'heartbeat-jump'
   /** The sender has the id of this member. */
   | 'own-id'
@@ -38,13 +38,13 @@ export type RefusalReason =
 export interface Refusal {
   readonly outcome: 'refused';
   readonly reason: RefusalReason;
-  /** The field at fault. It is short, whatever the message contains. */
+  /** Names the invalid field. The text is short, whatever the message contains. */
   readonly detail: string;
 }
 
 export type Validation = { readonly outcome: 'valid'; readonly message: GossipMessage } | Refusal;
 
-/** Checks and copies `input`. Never throws, even if reading the input does. */
+/** Checks and copies `input`. Never throws, even if a getter of the input throws. */
 export function validateMessage(input: unknown, context: ValidationContext): Validation {
   const reader = new MessageReader(context);
   try {
@@ -137,7 +137,10 @@ class MessageReader {
     return { hash, digits };
   }
 
-  /** Each id may appear once. A repeated id could pass the limits on jumps in small steps. */
+  /**
+   * Reads an id and its version. Each id may appear only once, because repeats could evade the limits on version jumps in small
+   * steps.
+   */
   #version(item: unknown, at: string, seen: Set<string>): Digest {
     if (!isObject(item)) return this.#refuse('malformed', at);
     const { id, generation, heartbeat } = item;

@@ -31,7 +31,7 @@ export class SizeLimit {
 
   /**
    * Returns the parts in the order of sending, and the number of entries that fit into no message.
-   * @param message if it has to be split, it keeps only the first of its suspects
+   * @param message if the message has to be split, its list of suspects may be truncated
    */
   split(message: GossipMessage): { readonly parts: GossipMessage[]; readonly omitted: number } {
     if (this.allows(message)) return { parts: [message], omitted: 0 };
@@ -79,14 +79,14 @@ function countEntries(message: GossipMessage): number {
   return message.states.length + message.digests.length + (message.summary === undefined ? 0 : 1);
 }
 
-/** The message with only some of its entries. */
+/** Returns a copy of the message with only the entries from index `from` up to `to`. */
 function slice(message: GossipMessage, from: number, to: number): GossipMessage {
   const isWhole = to - from === countEntries(message);
   if (isWhole) return message;
   switch (message.type) {
     case 'gossip-syn': {
       const digests = [...message.digests.slice(0, 1), ...message.digests.slice(from + 1, to + 1)];
-      // Without the empty summary, the peer would send all members that this part leaves out.
+      // The empty summary stops the peer from replying with the states of all members that this part omits.
       return { ...message, digests, summary: [] };
     }
     case 'gossip-ack': {

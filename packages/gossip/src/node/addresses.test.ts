@@ -42,7 +42,7 @@ describe('a member that listens on all interfaces', () => {
     [['192.0.2.1'], ['10.0.0.5'], '192.0.2.1'],
     [['127.0.1.1'], ['172.17.0.1', '10.0.0.5'], '127.0.1.1'],
     [['127.0.1.1'], [], '127.0.1.1'],
-  ])('with a name that resolves to %j and the interfaces %j, announces %s', (found, outer, announced) => {
+  ])('if its name resolves to %j and its interfaces are %j, announces %s', (found, outer, announced) => {
     expect(reachableAddress(found, '0.0.0.0', () => machine(...outer))).toBe(announced);
   });
 

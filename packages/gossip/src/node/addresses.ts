@@ -41,7 +41,7 @@ export async function addressesOf(host: string, family: number): Promise<string[
   return (await lookup(host, { family, all: true })).map(({ address }) => address);
 }
 
-/** Why a socket that is bound to `own` cannot gossip with `other`; undefined if it can. Both are IP addresses. */
+/** Returns the reason why a socket bound to the IP address `own` cannot gossip with the IP address `other`, or undefined if it can. */
 export function obstacleBetween(own: string, other: string): string | undefined {
   if (isIP(own) !== isIP(other)) return `it is an IPv${isIP(other)} address, and this member listens on ${own}`;
   if (isLoopback(own) && !isLoopback(other)) return 'this member listens only on loopback, so set the option host';
@@ -55,14 +55,14 @@ function outerAddresses(interfaces: Interfaces, family: number): string[] {
   return [...new Set(outer.map(({ address }) => address))];
 }
 
-/** True unless the host is an IP address or `localhost`. With those, a loopback address is the user's deliberate choice. */
+/** True unless the host is an IP address or `localhost`. For those two forms, a loopback address is the user's deliberate choice. */
 export function isMachineName(host: string): boolean {
   return isIP(host) === 0 && !/(^|\.)(ip6-)?localhost\.?$/i.test(host);
 }
 
 /**
  * The address to announce for the name of this machine. Debian's `/etc/hosts` maps that name to 127.0.1.1, while the
- * other machines know its outer address. So a loopback address is the last choice.
+ * other machines know its external address. So a loopback address is the last choice.
  * @param found the addresses of the name, at least one
  * @param ownIp the address that the socket listens on
  */
@@ -76,9 +76,9 @@ export function reachableAddress(found: readonly string[], ownIp: string, interf
 }
 
 /**
- * The address to announce for a socket that listens on all interfaces. A wrong guess among several would make a member
- * that sends but is never reached.
- * @throws GossipError `INVALID_OPTION` unless the machine has exactly one outer address
+ * Returns the address to announce for a socket that listens on all interfaces. It does not guess among several addresses,
+ * because after a wrong guess the member could send but never be reached.
+ * @throws GossipError `INVALID_OPTION` unless the machine has exactly one external address
  */
 export function onlyOuterAddress(interfaces: Interfaces, family: number): string {
   const [only, ...more] = outerAddresses(interfaces, family);

@@ -15,7 +15,7 @@ export interface Announcement {
   readonly metadata: unknown;
 }
 
-/** Returns the text that follows the address. @throws GossipError with the given code */
+/** Encodes the metadata as the suffix of the announced address. @throws GossipError with the given code */
 export function encodeMetadata(metadata: unknown, code: GossipErrorCode): string {
   if (metadata === undefined) return '';
   const json = toJson(metadata);
@@ -27,7 +27,7 @@ export function encodeMetadata(metadata: unknown, code: GossipErrorCode): string
   return ` ${json}`;
 }
 
-/** Undefined unless the text has an IP address with a port, and well-formed metadata or none. */
+/** Returns undefined unless the text is an IP address with a port, optionally followed by well-formed metadata. */
 export function parseAnnouncement(text: string): Announcement | undefined {
   const space = text.indexOf(' ');
   const address = space < 0 ? text : text.slice(0, space);

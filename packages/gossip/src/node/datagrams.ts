@@ -21,9 +21,9 @@ const nonce = new Uint8Array(12);
 
 interface Envelope {
   readonly from: string;
-  /** Random for each start of a member. */
+  /** A random id that changes each time the sender starts. */
   readonly run: string;
-  /** Counts the datagrams of a run. */
+  /** The number of this datagram within the sender's `run`. */
   readonly sequence: number;
   /** Only the addresses in the message are checked here. The gossiper checks the rest. */
   readonly message: GossipMessage;
@@ -48,7 +48,7 @@ export class Datagrams {
     this.#secret = secret;
   }
 
-  /** The size as JSON of the largest message that fits into a datagram. */
+  /** The JSON size, in bytes, of the largest message that fits into a datagram. */
   get maxMessageBytes(): number {
     const envelope = { from: this.#id, run: this.#run, sequence: Number.MAX_SAFE_INTEGER, message: 0 };
     return maxDatagramBytes - headBytes - tagBytes - Buffer.byteLength(JSON.stringify(envelope));

@@ -1,5 +1,5 @@
 /**
- * A ready member that gossips over UDP, for Node.js.
+ * A ready-to-use member that gossips over UDP, for Node.js.
  *
  * ```ts
  * await using member = await startMember({ id: 'b', seeds: ['127.0.0.1:7946'] });

@@ -66,7 +66,10 @@ export async function listen(settings: MemberSettings): Promise<Listening> {
   return { socket, address, loopbackWarning };
 }
 
-/** Prefers IPv4, so that a name gives the same family on every machine. @param family 4, 6, or 0 for either */
+/**
+ * Resolves a host. IPv4 is preferred, so that a name gives the same IP family on every machine.
+ * @param family 4, 6, or 0 for either
+ */
 async function addressesFor(option: string, host: string, family: number): Promise<[string, ...string[]]> {
   const addresses = await addressesOf(host, family).catch((cause: Error) => {
     throw new GossipError('LISTEN_FAILED', `cannot look up the option ${option}: ${cause.message}`, { cause });

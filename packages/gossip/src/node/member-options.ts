@@ -14,7 +14,7 @@ export interface UdpMemberOptions<Metadata = unknown> {
   readonly port?: number | undefined;
   /**
    * Where the others reach this member, as `host` or `host:port`. Default: where it listens. If that is on all interfaces,
-   * the default is the machine's only outer address.
+   * the default is the machine's only external address.
    */
   readonly advertise?: string | undefined;
   /** Members to join, each as `host:port` or `[IPv6]:port`. A name stands for all of its addresses. Default none. */
@@ -22,13 +22,13 @@ export interface UdpMemberOptions<Metadata = unknown> {
   /** Any value of up to 200 bytes as JSON, which the other members see. */
   readonly metadata?: Metadata | undefined;
   /**
-   * At least 16 random bytes that all members share. It encrypts and authenticates each datagram. It is required unless
+   * At least 16 random bytes that all members share. The secret encrypts and authenticates each datagram. It is required unless
    * `host` is a loopback address. `false` admits everybody who reaches the port.
    */
   readonly secret?: string | Uint8Array | false | undefined;
   /** Datagrams of any other cluster are refused; 1 to 64 bytes. Default `default`. */
   readonly clusterId?: string | undefined;
-  /** Milliseconds between two rounds; a failure is noticed after about six. Give all members the same. Default 1000. */
+  /** Milliseconds between two rounds; default 1000. A failure is noticed after about six rounds. Give all members the same value. */
   readonly heartbeatIntervalMs?: number | undefined;
 }
 
@@ -40,7 +40,7 @@ export interface MemberSettings {
   /** Port 0 here means the port that the member listens on. */
   readonly advertise: Endpoint | undefined;
   readonly seeds: readonly Endpoint[];
-  /** See {@link encodeMetadata}. */
+  /** The metadata as encoded by {@link encodeMetadata}. */
   readonly metadata: string;
   readonly secret: Buffer | false | undefined;
   readonly clusterId: string;

@@ -1,14 +1,14 @@
-/** How far a datagram may lag behind a later one of the same sender. */
+/** How many sequence numbers a datagram may lag behind the sender's newest datagram and still be accepted. */
 const windowSize = 1024;
 /** Beyond this number, the sender that has been silent for longest is forgotten. */
 const maxSenders = 4096;
 
 /** Accepts each sequence number of a sender once, with the sliding window of IPsec (RFC 4303). It needs no clock. */
 export class ReplayGuard {
-  /** Bit n of `seen` stands for the number `highest - n`. In order of the last use. */
+  /** The window of each sender, least recently used first. Bit n of `seen` is set if sequence number `highest - n` was accepted. */
   readonly #windows = new Map<string, { readonly highest: number; readonly seen: bigint }>();
 
-  /** False if the number was accepted before, or is too old to tell. */
+  /** Returns false if the sequence number was accepted before, or is older than the window. */
   accepts(sender: string, sequence: number): boolean {
     const { highest, seen } = this.#windows.get(sender) ?? { highest: sequence, seen: 0n };
     const lag = Math.max(0, highest - sequence);

@@ -25,7 +25,7 @@ export class SeedAddresses {
     return [...new Set([...this.#addresses.values()].flat())];
   }
 
-  /** Looks the names up again, except those whose last lookup has not ended. */
+  /** Resolves the seed names again, except names whose previous lookup is still running. */
   async refresh(): Promise<void> {
     const names = [...this.#addresses.keys()].filter((seed) => isIP(seed.host) === 0 && !this.#pending.has(seed));
     await Promise.all(names.map((seed) => this.#lookUp(seed)));
@@ -41,7 +41,8 @@ export class SeedAddresses {
       const reason = Array.isArray(found) ? found[0] && obstacleBetween(ownIp, found[0]) : found.message;
       return onFailure(`the seed ${formatEndpoint(seed)} cannot be reached: ${reason ?? 'it has no address'}`);
     }
-    // A machine's own name may resolve to a loopback address, which is not the one that this member announces.
+    // The machine's own name may resolve to a loopback address. Skip such a seed: it is this member under an address that it does not
+    // announce.
     const isOwn = (ip: string): boolean => seed.port === ownPort && isUnspecified(ownIp) && isLoopback(ip);
     this.#addresses.set(
       seed,

@@ -1,4 +1,4 @@
-/** Real sockets on loopback. Only the test moves the members' clock, so a busy machine makes no member seem down. */
+/** These tests use real sockets on loopback. Only the test advances the members' clock, so a busy machine makes no member seem down. */
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { networkInterfaces } from 'node:os';

@@ -17,11 +17,12 @@ import { SeedAddresses } from './seed-addresses.ts';
 const ticksPerRound = 5;
 const roundsPerLookup = 10;
 const roundsUntilExpiry = 60;
-/** Milliseconds since 1970 stay far below this. */
+/** The generation is the wall time in milliseconds since 1970, which stays far below this limit. */
 const maxGeneration = 2 ** 52;
 /**
- * A member that hears of a later generation of itself takes the next one, because its clock may have gone back since its
- * last start. If it is outbid more often than this, another process is running with its id.
+ * How often a member may raise its generation. A member that hears of a later generation under its own id switches to a higher
+ * one, because its clock may have gone back since its last start. If that happens more often, another process is running with
+ * its id.
  */
 const maxRaises = 2;
 
@@ -58,7 +59,7 @@ export class UdpMember<Metadata = unknown> extends EventEmitter<UdpMemberEvents<
   readonly #socket: Socket;
   readonly #datagrams: Datagrams;
   readonly #seeds: SeedAddresses;
-  /** The other members whose last event was not `down`. */
+  /** The other members that are currently reported as up. */
   readonly #up = new Map<string, MemberView>();
   readonly #warned = new Set<MemberWarning['code']>();
   readonly #timer: NodeJS.Timeout;
@@ -103,13 +104,13 @@ export class UdpMember<Metadata = unknown> extends EventEmitter<UdpMemberEvents<
 
   /**
    * Replaces this member's metadata. The others get the event `update`. Does nothing once the member leaves.
-   * @throws GossipError `INVALID_ARGUMENT` if it is no JSON of at most 200 bytes
+   * @throws GossipError `INVALID_ARGUMENT` unless the metadata can be encoded as JSON of at most 200 bytes
    */
   setMetadata(metadata: Metadata): void {
     this.#gossiper.setAddress(this.address + encodeMetadata(metadata, 'INVALID_ARGUMENT'));
   }
 
-  /** Tells the others that this member leaves, and closes it. That takes about one or two heartbeat intervals. */
+  /** Announces the leave to the other members, and then closes this member. That takes about one or two heartbeat intervals. */
   leave(): Promise<void> {
     if (!this.#isClosed) this.#carryOut(this.#gossiper.leave(performance.now()));
     return this.#closed;
@@ -176,7 +177,7 @@ export class UdpMember<Metadata = unknown> extends EventEmitter<UdpMemberEvents<
     this.#carryOut(this.#gossiper.receive(decoded.from, decoded.message, performance.now()), sender);
   }
 
-  /** @param sender of the datagram that caused the effects */
+  /** @param sender the source address of the datagram that caused the effects */
   #carryOut(effects: readonly GossipEffect[], sender?: Endpoint): void {
     for (const effect of effects) {
       // A listener may have closed the member.
@@ -237,7 +238,7 @@ export class UdpMember<Metadata = unknown> extends EventEmitter<UdpMemberEvents<
     this.emit('up', infoOf(now));
   }
 
-  /** See {@link maxRaises}. */
+  /** Handles a generation conflict: continues with a generation above `seen`, or stops the member after {@link maxRaises} conflicts. */
   #outbid(seen: number): void {
     const { address, status } = this.#self;
     if (status === 'left') return this.#stop(undefined);
@@ -274,14 +275,14 @@ export class UdpMember<Metadata = unknown> extends EventEmitter<UdpMemberEvents<
   }
 }
 
-/** Undefined while the same process is alive or only suspected. */
+/** Returns the reason for a `down` event, or undefined while the same process is alive or only suspected. */
 function reasonOfDown(before: MemberView, now: MemberView | undefined): UdpMemberEvents['down'][1] | undefined {
   if (now?.status === 'left') return 'left';
   if (now === undefined || now.liveness === 'down') return 'failed';
   return now.generation === before.generation ? undefined : 'restarted';
 }
 
-/** Every address in the table was checked when its datagram was decoded. */
+/** Converts a view to the public form. Parsing cannot fail, because every address was checked when its datagram was decoded. */
 function infoOf<Metadata>({ id, address: announced }: MemberView): MemberInfo<Metadata> {
   const { address, metadata } = parseAnnouncement(announced) as Announcement;
   return { id, address, metadata: metadata as Metadata };

@@ -5,7 +5,7 @@ interface QueuedEvent {
 
 /** A queue of events in virtual time, which jumps from one event to the next. */
 export class EventQueue {
-  /** The latest first. */
+  /** The pending events, sorted by descending time, so that the next event is the last element. */
   readonly #events: QueuedEvent[] = [];
   #now = 0;
 

@@ -1,5 +1,5 @@
 /**
- * A simulated cluster of gossipers in virtual time, for tests of what is built on gossip.
+ * A simulated cluster of gossipers in virtual time, for testing code that builds on gossip.
  *
  * @packageDocumentation
  */

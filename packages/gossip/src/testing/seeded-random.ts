@@ -1,6 +1,6 @@
 import type { Random } from '../random.ts';
 
-/** A small generator whose whole run follows from its seed (mulberry32, Tommy Ettinger 2017). Not for secrets. */
+/** A small deterministic random generator (mulberry32, Tommy Ettinger 2017). It is not cryptographically secure. */
 export class SeededRandom implements Random {
   #state: number;
 

@@ -87,7 +87,7 @@ describe('healthy members', () => {
     expect(happened(cluster, 'member-suspected').length).toBeLessThanOrEqual((members * minutes) / 60);
   });
 
-  it('do not flap even where every third message is lost', () => {
+  it('do not flap between up and down even if every third message is lost', () => {
     const cluster = settled({ seed: 22, members: 5, loss: 0.33 });
     cluster.runFor(20 * minute);
     expect(happened(cluster, 'member-down')).toEqual([]);

@@ -12,7 +12,7 @@ import { SeededRandom } from './seeded-random.ts';
 /** The shape of a simulated cluster and the behaviour of its network. */
 export interface SimulatedClusterOptions {
   readonly seed: number;
-  /** Members, named m001, m002 and so on. */
+  /** The number of members. They are named m001, m002 and so on. */
   readonly members: number;
   /** How many of the first members serve as seeds. Default 1. */
   readonly seedMembers?: number;
@@ -106,8 +106,8 @@ export class SimulatedCluster {
   }
 
   /**
-   * Starts, or starts again with the next generation; its first tick is within one heartbeat interval. If it gets another
-   * `address`, messages to its former one are lost.
+   * Starts a member, or restarts it with the next generation. Its first tick comes within one heartbeat interval. If the member
+   * gets a new `address`, messages to its former address are lost.
    */
   start(id: string, gossip: Partial<GossiperOptions> = {}): void {
     const member = this.#member(id);
@@ -162,7 +162,7 @@ export class SimulatedCluster {
     this.#cuts.add(`${from} ${to}`);
   }
 
-  /** Ends all cuts. */
+  /** Restores all links that `cut` has blocked. */
   heal(): void {
     this.#cuts.clear();
   }
