@@ -14,7 +14,7 @@ export type Found = Extract<Entry<unknown>, { found: true }>;
 
 export interface KeyLocation {
   readonly key: string;
-  /** See {@link markedType}. */
+  /** True if the adapter itself has put the prefix before the caller's key. See {@link markedType}. */
   readonly isExact?: boolean | undefined;
   readonly former?: FormerKey | undefined;
 }
@@ -124,8 +124,8 @@ export class AdapterKeys {
   }
 
   /**
-   * A note lies in the namespace, so a token for the prefix covers it. The byte 0xff never occurs in text, so no key of a
-   * caller is the key of a note, and adapters never list it.
+   * Returns the key of a note. It begins with the namespace's prefix, so a token for that prefix may access it. The byte 0xff never occurs
+   * in text, so a note never collides with a caller's key, and adapters never list it.
    */
   #noteKey(name: string): Uint8Array {
     return Uint8Array.of(...encodeUtf8(this.#prefix), 0xff, ...encodeUtf8(`${this.#adapter}/${name}`));

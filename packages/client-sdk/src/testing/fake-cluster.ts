@@ -103,7 +103,7 @@ export class FakeCluster {
   keyspace: Partial<Pick<TopologyKeyspace, 'ttlMs' | 'readLevel'>> = {};
   /** Returns the stamp of each frame that a node sends. Default: the virtual wall clock. */
   stampOf: () => Stamp = () => ({ ms: Math.trunc(this.time.clock.wallMs()), counter: 0 });
-  /** How far those stamps are ahead of the clock that the nodes report. */
+  /** How far the stamps of `stampOf` are ahead of the clock that the nodes report, in milliseconds. */
   aheadMs = 0;
   readonly #links = new Map<FakeNode, Set<FakeLink>>();
 
@@ -277,7 +277,7 @@ class FakeLink implements Link {
     }
   }
 
-  /** For a keyspace that it does not know, a node asks the voters first. */
+  /** Answers a topology request. If the request names an unknown keyspace, the node asks the voters first. */
   #topologyFor({ header, message }: Frame): Message {
     if ('ifCaughtUp' in message && !this.#node?.isCaughtUp)
       return { type: 'error', code: 'NOT_READY', message: 'behind' };

@@ -119,7 +119,7 @@ export class Keyspace<Value = unknown, Input = Value, ListedKey extends Key = Ke
   }
 
   /**
-   * Removes the value, if there is one, or in a strong keyspace under a condition.
+   * Removes the value, if there is one. In a strong keyspace the deletion may have a condition.
    * @throws KvError `WRITE_UNKNOWN` when it may have been removed nevertheless, `CONFLICT` when the condition does not hold
    */
   async delete(key: Key, options: DeleteOptions = {}): Promise<WriteResult> {
@@ -228,7 +228,7 @@ export class Keyspace<Value = unknown, Input = Value, ListedKey extends Key = Ke
 
   /** Removes many values. @throws KvError as `setMany` */
   async deleteMany(keys: Many<Key>, options: DeleteOptions = {}): Promise<WriteResult[]> {
-    // TypeScript accepts a string as an iterable of one-character keys.
+    // Refuse a string, which TypeScript accepts as an iterable of one-character keys.
     if (typeof keys === 'string') throw new KvError('KEY_INVALID', 'the keys of deleteMany must be a list, got text');
     return await writeAll(keys, (given) => {
       const key = ownKey(given);
@@ -416,8 +416,8 @@ export class Keyspace<Value = unknown, Input = Value, ListedKey extends Key = Ke
 }
 
 /**
- * The property is not enumerable, because programs log the result, send it as JSON and compare it in tests. A value may be secret, or
- * have a bigint. A program that assigns its own value gets an ordinary property.
+ * Adds `value` to the result of an update. The property is not enumerable, because programs log the result, send it as JSON and compare it
+ * in tests, and a value may be secret or contain a bigint. A program that assigns its own value gets an ordinary property.
  */
 function withValue<Value>(result: Omit<UpdateResult, 'value'>, { value, parse }: Updated<Value>): UpdateResult<Value> {
   return Object.defineProperty(result, 'value', {
@@ -427,7 +427,7 @@ function withValue<Value>(result: Omit<UpdateResult, 'value'>, { value, parse }:
   });
 }
 
-/** This is a separate function, because a closure inside the method would keep the caller's value in memory beside the encoded one. */
+/** Creates the closure of a write outside the method, where it would keep the caller's value in memory beside the encoded value. */
 function writing(key: Uint8Array, value: EncodedValue | undefined, options: SetOptions): Run<WriteResult> {
   return (call) => call.write(key, value, options);
 }

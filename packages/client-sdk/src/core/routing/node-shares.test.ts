@@ -43,7 +43,7 @@ async function millisecondsOf(call: () => Promise<unknown>): Promise<number> {
   return cluster.time.now - startedAt;
 }
 
-/** Every node refuses the key `hot` as busy. */
+/** Makes every node refuse the key `hot` as busy. */
 function refuseHotKey(): void {
   cluster.everywhere((message, node) =>
     ('key' in message && message.key.length === 'hot'.length ? refuse('BUSY') : serve)(message, node),

@@ -1,7 +1,7 @@
 /**
- * Lets the requests for a node that answers promptly pass the send queue, so that a hot key delays only the calls to its
- * own nodes. Each first owner has a share: an equal part of half a send limit that follows only its own answers. A bundle
- * for browsers knows no owners, and leaves this out.
+ * Lets requests to a prompt node bypass the send queue, so that a hot key delays only the calls to its own nodes. Each first owner has its
+ * own send limit, which adapts only to that owner's answers. The owner's share is half of that limit, divided by the number of nodes. A
+ * bundle for browsers knows no owners, and leaves this module out.
  */
 import { nameOfBytes } from '@kv/wire/internal';
 import { encodeKey, type Key } from '../values/key.ts';
@@ -20,13 +20,13 @@ interface Share {
   /** The requests in flight, and their bytes. These include the requests that the common limit has admitted. */
   requests: number;
   bytes: number;
-  /** The oldest first. */
+  /** The requests that wait for this share, the oldest first. */
   readonly waiting: Map<Queued, QueueWait>;
 }
 
 export class NodeShares implements Shares {
   readonly #topology: () => TopologyView;
-  /** Keyed by the address of the first owner. */
+  /** The share of each first owner, by its address. */
   readonly #shares = new Map<string, Share>();
   /**
    * The waiting writes of each key, the oldest first. A write gets its stamp when it leaves the queue. So it must not pass

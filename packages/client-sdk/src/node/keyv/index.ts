@@ -16,7 +16,7 @@ import { WriteOrder } from './write-order.ts';
 export interface KeyvKvEntry {
   readonly key: string;
   readonly value: unknown;
-  /** In milliseconds. */
+  /** The time to live, in milliseconds. */
   readonly ttl?: number | undefined;
 }
 
@@ -44,7 +44,7 @@ export function createKeyv<Instance, Options>(
   return keyv;
 }
 
-/** It imports no types of Keyv, because the two versions have different ones. Overloads fit the types of both. */
+/** The store for Keyv. It imports no types of Keyv, because versions 5 and 6 have different types. Overloads fit both versions. */
 export class KeyvKv extends EventEmitter {
   /** Keyv 5 iterates only over stores whose dialect it knows, and uses the name for nothing else. */
   readonly #opts = { dialect: 'etcd' };
@@ -64,16 +64,16 @@ export class KeyvKv extends EventEmitter {
   #writesPrefixedKeys: boolean | undefined;
   readonly #warned = new Set<string>();
 
-  /** The client stays yours: close it when Keyv is done with it. */
+  /** The store does not close the client. Close it yourself once Keyv no longer needs it. */
   constructor(keyspace: Keyspace) {
     super();
-    // Each Keyv that shares this store adds a listener. That is no leak, and has its own warning.
+    // Each Keyv that shares this store adds a listener. Node's leak warning would mislead, and sharing has its own warning.
     this.setMaxListeners(0);
     checkKeyspace(keyspace);
     this.#keyspace = keyspace;
   }
 
-  /** Only Keyv 6 reads this, once when it takes the store. Without capabilities, it passes times to live as Keyv 5 does. */
+  /** Only Keyv 6 reads this getter, once, when it attaches the store. Without capabilities, Keyv 6 passes times to live as Keyv 5 does. */
   get capabilities(): undefined {
     this.#version = 6;
     this.#getsBareKeys = true;
@@ -81,7 +81,9 @@ export class KeyvKv extends EventEmitter {
     return undefined;
   }
 
-  /** Keyv 5 reads this when it takes the store, and then binds `iterator`. So each Keyv gets an iterator over its own namespace. */
+  /**
+   * Keyv 5 reads this getter when it attaches the store, and then binds `iterator`. So each Keyv gets an iterator over its own namespace.
+   */
   get opts(): { dialect: string; deserialize?: unknown } {
     const user = this.#usersOf5.optsWereRead();
     if (user !== undefined) {

@@ -9,7 +9,7 @@ import { checkOptions, optionNames, wrongType } from '../../core/values/option-n
 import { StorageKeys } from './storage-keys.ts';
 
 export interface KvDriverOptions {
-  /** The client stays yours: close it when the storage is done with it. */
+  /** The keyspace to store in. The driver does not close its client: close it yourself once the storage no longer needs it. */
   readonly keyspace: Keyspace;
   /**
    * Precedes every key, so that several storages can share a keyspace. A `:` is added unless it ends with `:` or `/`.
