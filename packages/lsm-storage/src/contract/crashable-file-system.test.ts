@@ -91,7 +91,7 @@ describe('power loss', () => {
     expect([...seen].sort()).toEqual(['a,b:2', 'b:1']);
   });
 
-  it('keeps both, one or neither of two hard links, and two survivors share one file', async () => {
+  it('keeps both, one or neither of two hard links; if both survive, they still share one file', async () => {
     const disk = new CrashableFileSystem();
     await write(disk, 'a', new Uint8Array(2000).fill(1), false);
     await disk.link('a', 'b');

@@ -33,7 +33,7 @@ export class DiskDirectory {
     return this.#names.get(name);
   }
 
-  /** Sorted by code unit. */
+  /** Returns the names, sorted by code unit. */
   list(): string[] {
     return [...this.#names.keys()].sort();
   }

@@ -94,7 +94,7 @@ function expectTyped(error: unknown, path?: string): void {
   if (!(error instanceof StorageError)) throw error;
   if (error.code === 'UNSUPPORTED_FORMAT') return;
   if (!(error instanceof CorruptionError)) throw error;
-  // A segment that is cut exactly between two frames looks like an older copy of itself.
+  // A segment that is truncated exactly between two frames looks like an older copy of that segment.
   if (/^\d+\.log does not belong to this store: it was written after \d+\.log was copied/.test(error.message)) return;
   expect(error.message).toContain(`${error.file} is corrupted at byte ${error.offset}: `);
   // A bad value may be reported against the value file, or against the run that points to it.

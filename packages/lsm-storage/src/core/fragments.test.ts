@@ -98,7 +98,7 @@ describe('a compaction in steps', { timeout: soak.timeout }, () => {
         interruptions++;
         throw new StorageError('IO_ERROR', 'interrupted');
       });
-      // Too little space makes the planner choose other runs than the interrupted merge had.
+      // With too little space, the planner chooses other runs than those of the interrupted merge.
       const scene = await filled(seed, 0, { jobs, freeBytes: () => (chance() < 0.5 ? 3000 : 1e9) });
       for (let round = 1; round <= (soak.on ? 60 : 35); round++) {
         await writeBatch(scene);

@@ -43,7 +43,7 @@ export interface StorageStats {
   readonly flushedSequence: number;
   /** The bytes reserved on disk, so that a full disk still accepts deletions. */
   readonly reserveBytes: number;
-  /** The free disk space that compactions need to free more, without using that reserve. */
+  /** The free disk space that compactions need in order to free more space without using the reserve. */
   readonly workingBytes?: number;
   /** The disk space that the running compaction has taken, and gives back when it ends. */
   readonly borrowedBytes?: number;
@@ -56,7 +56,7 @@ export interface StorageStats {
    */
   readonly spaceAmplification: number;
   readonly cacheBytes: number;
-  /** The reads at the disk, and the reads in the queue. See the option `readsInFlight`. */
+  /** The number of reads in flight, and the number of queued reads. See the option `readsInFlight`. */
   readonly readsInFlight: number;
   readonly readsWaiting: number;
   /** Cache lookups of blocks, values and index pages. These and all later counters start at 0 when the store opens. */
@@ -122,8 +122,8 @@ export function statsOf(sources: StatsSources): StorageStats {
   const valueBytes = values.bytes;
   const { overwrittenBytes, rangeDeletedBytes } = compactor.estimates;
   const liveBytes = Math.max(0, sum(runs.map(referencedBytes)) - overwrittenBytes - rangeDeletedBytes);
-  // A data move calls this for each page of keys. With a spread, V8 would add the fields one by one, which takes
-  // several times as long.
+  // The fields are listed without a spread, with which V8 would add them one by one and take several times as long. Speed matters, because
+  // a data move calls this for each page of keys.
   return {
     state,
     pendingEntries: commits.pendingEntries,

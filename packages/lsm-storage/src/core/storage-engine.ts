@@ -53,14 +53,14 @@ export class StorageEngine extends StoreReads {
   readonly keptLog: KeptLog;
   /** Verifies the checksums of all files in short steps, for a pass in the background. */
   readonly scrub: Scrub;
-  /** For the simulator, with no guarantee. Programs call {@link StorageEngine.erase}. */
+  /** Exposed for the simulator, and may change in any release. Programs call {@link StorageEngine.erase}. */
   readonly erasure: Pick<Erasure, 'steps' | 'erase'>;
   protected override readonly clock: StorageClock;
   protected override readonly underWay: ReadsUnderWay = new ReadsUnderWay();
   protected override readonly readQueue: ReadQueue;
   protected override readonly trustsCaller: boolean;
   readonly #ports: StoragePorts;
-  /** `undefined` if the store is open read-only. */
+  /** The lock of the directory, or `undefined` if the store is open read-only. */
   readonly #lock: FileLock | undefined;
   readonly #options: ResolvedOptions;
   readonly #cache: BlockCache;
@@ -339,7 +339,10 @@ export class StorageEngine extends StoreReads {
     return this.#orPoison(this.#checkpoints.make(name, options));
   }
 
-  /** Counts memory of the caller towards the budget: the cache shrinks by as much, but at most by half. Each call replaces the last. */
+  /**
+   * Counts the caller's own memory towards the budget: the cache shrinks by as much, but at most by half. Each call replaces the previous
+   * amount.
+   */
   setMemoryAside(bytes: number): void {
     const aside = checkedNumber('bytes', bytes ?? 0);
     if (aside < 0) throw new StorageError('INVALID_ARGUMENT', `bytes must be at least 0, got ${bytes}`);

@@ -260,7 +260,7 @@ describe('poisoning', () => {
   it.each([
     [1, undefined],
     [2, 'POISONED'],
-  ])('follows a flush only if its run cannot be read back twice (failed reads: %i, error: %s)', async (times, code) => {
+  ])('a flush poisons only if its run is unreadable twice (failed reads: %i, error: %s)', async (times, code) => {
     const disk = new CrashableFileSystem();
     const engine = await openOn(disk, SMALL);
     await fill(engine, 'a', 3);
@@ -280,7 +280,7 @@ describe('poisoning', () => {
   it.each([
     ['written', 'create'],
     ['read back', 'open'],
-  ])('does not follow a compaction whose run cannot be %s, and the next flush triggers a retry', async (_, picked) => {
+  ])('a compaction whose run cannot be %s does not poison, and the next flush retries it', async (_, picked) => {
     const disk = new CrashableFileSystem();
     const engine = await openOn(disk, { ...SMALL, scaling: 0 });
     await fill(engine, 'a', 3);
@@ -313,7 +313,7 @@ describe('durability', () => {
     let syncs = 0;
     disk.observe((call) => void (syncs += call.operation === 'sync' && call.path.endsWith('.log') ? 1 : 0));
     await engine.put(bytes('a'), bytes('v'));
-    // The sync of the segment's header.
+    // The only sync so far is for the header of the segment.
     expect(syncs).toBe(1);
     await engine.put(bytes('b'), bytes('v'));
     clock.advance(100);

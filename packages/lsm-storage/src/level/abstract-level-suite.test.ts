@@ -13,7 +13,7 @@ import tape from 'tape';
 import { temporaryDirectory } from '../node/testing/temporary-directory.ts';
 import { LsmLevel } from './lsm-level.ts';
 
-/** A RAM disk if there is one, because the suite opens a thousand databases and does not test durability. */
+/** Use a RAM disk if there is one, because the suite opens a thousand databases and does not test durability. */
 const PARENT = existsSync('/dev/shm') ? '/dev/shm' : tmpdir();
 
 /** The counts with abstract-level 3.1.1. Lower counts would mean that LsmLevel declares fewer features, so tests were skipped. */

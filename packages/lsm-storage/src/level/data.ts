@@ -13,12 +13,12 @@ export function bytesOf(data: Data): Uint8Array {
   return typeof data === 'string' ? Buffer.from(data, 'utf8') : data;
 }
 
-/** For data that is used after the call has returned, when the caller may have reused its buffer. */
+/** Copies data that is used after the call has returned, when the caller may have reused its buffer. */
 export function ownCopy(data: Data): Data {
   return typeof data === 'string' ? data : Buffer.from(data);
 }
 
-/** Does not copy, so the receiver must own the bytes. */
+/** Converts bytes to a Level format. Buffers and views are not copied, so the receiver must own the bytes. */
 export function dataOf(bytes: Uint8Array, format: DataFormat): Data {
   if (format === 'view') return bytes;
   const buffer = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);

@@ -49,7 +49,7 @@ export function levelError(error: unknown): unknown {
   return error instanceof StorageError ? new LevelError(CODES[error.code], error.message, { cause: error }) : error;
 }
 
-/** For `catch` of a promise. */
+/** Rethrows an error as a `LevelError`. Pass this function to `catch` of a promise. */
 export function throwLevelError(error: unknown): never {
   throw levelError(error);
 }

@@ -25,8 +25,8 @@ const OPEN = new OptionNames<OpenStorageOptions & Record<'keyEncoding' | 'valueE
 const FOREIGN_BOUNDS = ['start', 'end', 'from', 'to', 'prefix'];
 
 /**
- * Returns the options that the engine knows. Throws `INVALID_ARGUMENT` for a name that Level does not know either.
- * @param hasHook true if a `postopen` hook gets the options. Any name may be the hook's then, except a known one in another case
+ * Returns the options that the engine knows. Throws `INVALID_ARGUMENT` for a name that Level does not know either. With `hasHook`, a
+ * `postopen` hook gets the options, so any name is accepted except a known name in the wrong case.
  */
 export function storageOptionsOf(options: object, hasHook: boolean): OpenStorageOptions {
   const isOurs = (name: string): boolean => OPEN.names.some((known) => known.toLowerCase() === name.toLowerCase());

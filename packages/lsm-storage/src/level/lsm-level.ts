@@ -99,7 +99,7 @@ export class LsmLevel<KDefault = string, VDefault = string> extends AbstractLeve
 
   /** Opens itself, as Level's databases do. `location` is the directory of the store. */
   constructor(location: string, options?: LsmLevelOptions<KDefault, VDefault>) {
-    // The base class schedules the opening, so the check comes first.
+    // Check the location before `super`, because the base class schedules the opening.
     attempt(() => checkPath('the location', location));
     super(MANIFEST, options);
     this.#location = location;

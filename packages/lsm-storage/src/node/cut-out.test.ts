@@ -31,7 +31,7 @@ describe('cutOut on a real disk', () => {
     const [oldest = '', run = ''] = names.filter((name) => name.endsWith('.run'));
     const [, values = ''] = names.filter((name) => name.endsWith('.values'));
     const lost = [];
-    // A byte of the first block of the run, and one of the last value.
+    // Corrupt one byte in the first block of the run, and one byte in the last value.
     const { size: valueBytes } = await stat(join(directory.path, values));
     for (const [file, at] of [
       [run, 40],

@@ -5,7 +5,7 @@ import { bytes, valueAt } from '../testing/store.ts';
 import { openStorage } from './index.ts';
 import { temporaryDirectory } from './testing/temporary-directory.ts';
 
-/** Puts the global timers into Node's modules, as some tools for fake timers do. */
+/** Copies the global timer functions into Node's timer modules, as some tools for fake timers do. */
 function putTimersIntoNode(): void {
   const { setImmediate, setInterval, setTimeout } = globalThis;
   Object.assign(timers, { setImmediate, setInterval, setTimeout });

@@ -19,8 +19,8 @@ import { clearTimeout, setTimeout } from './system/timers.ts';
 export const MAX_THREADS_PER_KIND: number = Math.max(4, availableParallelism());
 
 /**
- * A flush takes three times as long on a new thread, which must load and compile its code. Under steady load the next
- * flush comes within this time.
+ * An idle thread ends after this time. Under steady load the next flush comes sooner, and a flush takes three times as long on a new
+ * thread, which must load and compile its code.
  */
 const IDLE_MS = 60_000;
 
@@ -92,8 +92,8 @@ export class JobPool {
   }
 
   /**
-   * A thread keeps to one kind of job, unless no other can be started. It has compiled that code, and every thread that
-   * has done a flush keeps the memory of a memtable. Returns `undefined` if no thread is idle and none can be started.
+   * Takes a thread for a job. A thread keeps to one kind of job unless no new thread can be started: it has compiled that code, and every
+   * thread that has done a flush keeps the memory of a memtable. Returns `undefined` if no thread is idle or can be started.
    */
   #take(kind: Job['kind']): JobThread | undefined {
     const at = this.#idle.findLastIndex((each) => each.kind === kind);

@@ -9,7 +9,7 @@ import { temporaryDirectory } from './testing/temporary-directory.ts';
 
 afterEach(() => void vi.unstubAllEnvs());
 
-it('a storage thread loads no module that its process preloads, and resolves links as its process does', async () => {
+it('a storage thread does not load the modules that its process preloads, and resolves symbolic links as its process does', async () => {
   await using directory = await temporaryDirectory();
   const [agent, entry] = [join(directory.path, 'agent.cjs'), pathToFileURL(join(directory.path, 'entry.cjs'))];
   writeFileSync(agent, 'globalThis.hasAgent = true;');

@@ -11,7 +11,7 @@ const RESOLUTION = /--preserve-symlinks(-main)?/g;
 /** A thread that starts from TypeScript source needs its own loader, whatever its parent uses. Built code needs none. */
 export function loaderOptions(entry: URL): WorkerOptions {
   if (!entry.pathname.endsWith(SOURCE)) return withoutPreloads();
-  // Not `import.meta.resolve`, which bundlers would follow.
+  // `import.meta.resolve` is avoided, because bundlers would follow it.
   const api = new URL('esm/api/index.mjs', pathToFileURL(requireOf(entry).resolve('tsx')));
   const loader = `import { register } from '${api.href}'; register();`;
   return { execArgv: ['--import', `data:text/javascript,${encodeURIComponent(loader)}`] };
@@ -25,6 +25,6 @@ function withoutPreloads(): WorkerOptions {
   const { NODE_OPTIONS = '', ...env } = process.env;
   const flags = [...process.execArgv, NODE_OPTIONS].join(' ');
   if (!PRELOAD.test(flags) || process.versions['pnp'] !== undefined) return {};
-  // A thread refuses to start with a flag that is meant for the whole process, so the others cannot be passed on.
+  // Pass on only the flags for module resolution, because a thread refuses to start with a flag that is meant for the whole process.
   return { env, execArgv: flags.match(RESOLUTION) ?? [] };
 }

@@ -76,7 +76,7 @@ describe('lock file', () => {
     await (await acquireLockFile(join(directory.path, 'other', 'LOCK'))).release();
   });
 
-  it.skipIf(process.platform === 'darwin')('leaves its text unlocked, so that SMB can copy the file', async () => {
+  it.skipIf(process.platform === 'darwin')('does not lock its text, so that SMB can copy the file', async () => {
     await using directory = await temporaryDirectory();
     const path = join(directory.path, 'LOCK');
     const lock = await acquireLockFile(path);

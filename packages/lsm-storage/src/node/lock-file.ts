@@ -120,6 +120,6 @@ function writeText(file: FileHandle, text: string): void {
     ftruncateSync(file.fd);
     writeSync(file.fd, text, 0);
   } catch {
-    // The file then names no holder.
+    // If the write fails, the lock file names no holder, but the lock still works.
   }
 }

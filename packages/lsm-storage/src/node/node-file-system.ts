@@ -138,7 +138,10 @@ export class NodeFileSystem implements FileSystem {
     throw new StorageError('IO_ERROR', `${what}: the engine changes nothing there any more`);
   }
 
-  /** Calls that begin together share one check. It asks the disk three times, and a checkpoint links thousands of files. */
+  /**
+   * Checks that the locked directory is still in place. Concurrent calls share one check, because it takes three disk calls and a
+   * checkpoint links thousands of files.
+   */
   #isInPlace(lock: HeldLock): Promise<boolean> {
     if (this.#check === undefined) void Promise.resolve().then(() => (this.#check = undefined));
     return (this.#check ??= lock.isInPlace());

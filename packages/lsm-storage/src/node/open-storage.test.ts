@@ -152,7 +152,7 @@ describe('openStorage', () => {
         return entry;
       });
     for (const lookups of [0, 300]) {
-      // From the disk, and then from the cache.
+      // The first round scans from the disk. In the second round, lookups fill the cache before the scans.
       for (const [key, value] of expected.slice(0, lookups)) expect(text(engine.getSync(bytes(key))!)).toBe(value);
       expect(changed(false)).toEqual(expected);
       expect(changed(true).reverse()).toEqual(expected);
@@ -181,7 +181,7 @@ describe('openStorage', () => {
     const engine = await openStorage(directory.path);
     await engine.put(bytes('k'), bytes('v'));
     await engine.flush();
-    // With the lock file out of the way, the kernel's lock on the manifest still stands.
+    // Even after the lock file is removed, SQLite's lock on the manifest keeps other connections out.
     await rm(join(directory.path, 'LOCK'));
     const other = new Database(join(directory.path, 'manifest.db'), { timeout: 0 });
     expect(await codeOf(() => other.prepare('SELECT * FROM state').all())).toBe('SQLITE_BUSY');

@@ -82,7 +82,7 @@ export async function openStorage(path: string, options: OpenStorageOptions = {}
   resolveOptions(engineOptions);
   const directory = resolve(path);
   const { clock = systemClock } = options;
-  // The next steps report a directory that is missing or unreadable.
+  // A missing or unreadable directory is ignored here, because the next steps report it.
   refuseForeignStore(directory, await readdir(directory).catch(() => []));
   checkClock(clock);
   checkJobs(options.jobs ?? inlineJobs);

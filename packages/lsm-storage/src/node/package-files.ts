@@ -25,7 +25,7 @@ const LOADING = runningFiles();
 export function workerEntry(name: 'job-worker' | 'manifest-worker' = 'job-worker'): string {
   const [here = ''] = modulePaths();
   for (const extension of ['.js', '.ts']) {
-    // A bundle has another name, and a file beside it with the worker's name would not be ours.
+    // Look beside this module only if it is not bundled. Beside a bundle, a file with the worker's name would not be ours.
     const isInPlace = here.endsWith(join('node', `package-files${extension}`));
     const beside = join(dirname(here), `${name}${extension}`);
     if (isInPlace && existsSync(beside)) return beside;
@@ -82,7 +82,7 @@ function modulePaths(): readonly string[] {
   return urls.flatMap((name) => (name?.startsWith('file:') === true ? [fileURLToPath(name)] : (name ?? [])));
 }
 
-/** URLs or paths, innermost first. */
+/** Returns the URLs or paths of the files on the call stack, innermost first. */
 function runningFiles(): readonly string[] {
   const { stackTraceLimit } = Error;
   const prepareStackTrace: unknown = Reflect.get(Error, 'prepareStackTrace');

@@ -154,7 +154,7 @@ describe('a store that crashed', () => {
 });
 
 describe('a store that was closed', () => {
-  it.each(BEFORE)('and has a value %s is refused if its newest segment is missing', async (_, steps) => {
+  it.each(BEFORE)('is refused if it has a value %s and its newest segment is missing', async (_, steps) => {
     await using directory = await memoryDirectory();
     const store = join(directory.path, 'store');
     await live(store, [put('older')], false);

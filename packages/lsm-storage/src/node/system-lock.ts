@@ -25,7 +25,7 @@ let binding: LockBinding | undefined;
 export interface SystemLock {
   /** Throws the system's error if another descriptor has the lock, or if the file system has no locks. */
   tryLock(descriptor: number): void;
-  /** Also unlocks the copies of the descriptor that a child process may hold briefly while it starts. */
+  /** Releases the lock, also for the copies of the descriptor that a child process may hold briefly while it starts. */
   unlock(descriptor: number): void;
 }
 

@@ -18,7 +18,7 @@ let size = SLAB_BYTES;
 let slab = newSlab();
 let used = 0;
 
-/** The memory is not zeroed. */
+/** Allocates memory for a value. The memory is not zeroed. */
 export function allocateValue(length: number): Uint8Array {
   if (length > MAX_SHARED_BYTES) return Buffer.allocUnsafeSlow(length);
   // The next value begins at a multiple of eight bytes, so a typed array of any kind can use it.

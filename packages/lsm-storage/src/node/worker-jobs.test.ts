@@ -74,7 +74,7 @@ describe('jobs on worker threads', () => {
 
   it.runIf(process.platform === 'linux')('have a low priority only if asked, and only on their threads', async () => {
     const usual = getPriority();
-    // Another entry has another pool, so the threads of the other tests keep their priority.
+    // Another entry URL gets its own thread pool, so the threads of the other tests keep their priority.
     const options = { directory: '.', compression: 'none', entry: new URL('?low', entry) } as const;
     const report = (lowPriority: boolean) =>
       new WorkerJobs({ ...options, lowPriority }).run(rehearsal(REPORT_PRIORITY), wanted);

@@ -105,7 +105,7 @@ function progressReporter(progress: BigUint64Array, control: JobControl): () => 
   };
 }
 
-/** Lifting the limit ends a pause of the thread. */
+/** Passes a new rate limit to the job thread. Removing the limit wakes the thread if it is paused. */
 function setRate(flag: Int32Array, bytesPerSecond: number): void {
   const before = Atomics.exchange(flag, RATE_AT, Math.min(bytesPerSecond, MAX_INT32));
   if (before > 0 && bytesPerSecond === 0) Atomics.notify(flag, 0);

@@ -10,7 +10,7 @@ import { temporaryDirectory } from './testing/temporary-directory.ts';
 manifestContract({ describe, it, expect }, async () => {
   const directory = await temporaryDirectory();
   let last: Manifest | undefined;
-  // The file is locked while it is open, so a successor has to wait for the end of its predecessor.
+  // An open manifest locks its file, so the previous manifest must be closed before the next one opens.
   const open = async () => {
     await last?.close();
     return (last = openManifestOnWorker(directory.path));

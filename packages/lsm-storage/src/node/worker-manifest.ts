@@ -14,7 +14,7 @@ import { workerEntry } from './package-files.ts';
 import { openManifestFile } from './sqlite/manifest-file.ts';
 import { unpackError } from './thread-errors.ts';
 
-/** A blocked caller cannot learn that the thread has crashed, so it times out. */
+/** A blocking call times out after this long, because a blocked caller cannot learn that the thread has crashed. */
 const BLOCKING_TIMEOUT_MS = 120_000;
 
 let shared: Worker | undefined;

@@ -14,7 +14,7 @@ const DEFAULT_LEVEL = -1;
 
 let binding: typeof Zstd | undefined;
 
-/** A static import would fail before any of our code could explain why. */
+/** Loads zstd on demand, because a static import would fail before our code could explain the cause. */
 function loadZstd(): typeof Zstd {
   if (binding !== undefined) return binding;
   const file = join(dependencyDirectory('zstd-napi'), 'binding.js');

@@ -35,7 +35,7 @@ export class CompactedStore {
   readonly #held: Set<number> = new Set();
   #nextFile = 1;
 
-  /** Newest first. */
+  /** The runs, newest first. */
   get runs(): readonly RunDescription[] {
     return this.#runs.map((run) => run.description);
   }

@@ -231,7 +231,7 @@ export class CrashEnumeration {
 
   #draw(call: DiskCall): void {
     this.#forgetBefore(this.#mustBeDurable());
-    // One violation decides the test.
+    // Stop after the first violation, which already fails the test.
     if (this.#violations.length > 0) return;
     if (PASSIVE.includes(call.operation) || this.#calls++ % this.#plan.every !== 0) return;
     const name = `${this.#calls}: ${call.operation} ${call.path}`;
@@ -268,7 +268,7 @@ export class CrashEnumeration {
     while ((this.#moments[1]?.sequence ?? Infinity) <= sequence) this.#moments.shift();
   }
 
-  /** Opens every disk drawn since the last check. */
+  /** Opens and checks every crash image that was taken since the last check. */
   async #check(): Promise<void> {
     for (const draft of this.#drafts.splice(0)) {
       const { call, survived } = draft;

@@ -44,7 +44,7 @@ const KEY_BYTES = 6;
 const KEY_END = 2 ** 47;
 /** A drop writes one range tombstone for each partition that it gives up. */
 const PARTITIONS = 1024;
-/** Planning is most of the model's work. No tier merge can be due more often than this. */
+/** The model plans only once for this many flushes, because planning is most of its work and no tier merge can be due more often. */
 const FLUSHES_PER_PLAN = 4;
 const MAX_PLANS = 10_000;
 

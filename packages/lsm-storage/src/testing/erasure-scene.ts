@@ -15,7 +15,7 @@ const SMALL_FILES: StorageOptions = {
 
 /** A block stores a common prefix once, so a search can only find the end of a key. */
 export const keyOf = (n: number): string => `${1000 + n}<key${n}>`;
-/** Every third value goes to a value file. */
+/** Returns the value of a key in a round. Every third value is large enough for a value file. */
 export const valueOf = (n: number, round = 0): string => `<value${n}.${round}>`.padEnd(n % 3 === 0 ? 200 : 60, '.');
 
 export const numbersBelow = (end: number): number[] => Array.from({ length: end }, (_, n) => n);

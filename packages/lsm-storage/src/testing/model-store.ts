@@ -8,7 +8,7 @@ import type { IteratorOptions } from '../core/read/storage-iterator.ts';
 
 export interface ModelEntry {
   readonly meta: string;
-  /** `undefined` for a tombstone, which still has a meta. */
+  /** The value, or `undefined` for a tombstone, which still has a meta. */
   readonly value: string | undefined;
   /** 0 means no deadline. */
   readonly deadline: number;

@@ -7,7 +7,7 @@ interface Soak {
   readonly on: boolean;
   /** Parameters for fast-check: a fixed seed, except in the soak. */
   readonly drawn: { readonly seed?: number };
-  /** Long, because `npm test` runs the tests of the core at a low priority. */
+  /** The timeout of a long test. It is generous, because `npm test` runs the tests of the core at a low priority. */
   readonly timeout: number;
   /** A number of repetitions: a multiple of `unit` in the soak, and `short` otherwise. */
   times(unit: number, short?: number): number;

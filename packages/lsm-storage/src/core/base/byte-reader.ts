@@ -50,7 +50,7 @@ export class ByteReader {
     return readU32(this.#bytes, start);
   }
 
-  /** At most 2^53 - 1. */
+  /** Reads an 8-byte integer, which must be at most 2^53 - 1. */
   u64(): number {
     const value = this.u32() + this.u32() * 2 ** 32;
     return value <= Number.MAX_SAFE_INTEGER ? value : this.#malformed('a number is out of range');

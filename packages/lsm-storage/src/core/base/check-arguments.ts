@@ -8,7 +8,7 @@ export function checkBytes(what: string, given: unknown): void {
   throw wrongType(`a ${what}`, 'a Uint8Array', given);
 }
 
-/** Some test runners give each file its own realm, which has another `Uint8Array` class. */
+/** True for a `Uint8Array` of any realm. Some test runners give each file its own realm, which has another `Uint8Array` class. */
 export function isBytes(given: unknown): given is Uint8Array {
   if (given instanceof Uint8Array) return true;
   return Object.prototype.toString.call(given) === '[object Uint8Array]' && ArrayBuffer.isView(given);
@@ -19,7 +19,7 @@ export function checkType(name: string, given: unknown, type: 'function' | 'obje
     throw wrongType(name, type === 'object' ? 'an object' : `a ${type}`, given);
 }
 
-/** An empty path usually comes from an unset variable, and would mean the working directory. */
+/** Refuses an empty path, which usually comes from an unset variable and would mean the working directory. */
 export function checkPath(name: string, given: string): void {
   checkType(name, given, 'string');
   if (given !== '' && !given.includes('\0')) return;
@@ -47,7 +47,7 @@ export function checkedNumber(name: string, given: unknown): number {
   return number;
 }
 
-/** Refuses null, and a key in place of the options. The index from `map`, and `false` from `&&`, count as no options. */
+/** Refuses null, and a key passed in place of the options. An index passed by `map`, or `false` from `&&`, counts as no options. */
 export function checkOptions(given: unknown): void {
   const isKey = (typeof given === 'string' && given !== '') || ArrayBuffer.isView(given);
   if (given === null || isKey) throw wrongType('the options', 'an object', given);

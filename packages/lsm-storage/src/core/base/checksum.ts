@@ -89,7 +89,7 @@ export function checksumAfterFirstWord(fileNumber: number, position: number, byt
   return crc32(bytes, seed >>> 0);
 }
 
-/** `setUint32` stores a number modulo 2^32. */
+/** Encodes the file number and the position. The low words need no masking, because `setUint32` stores a number modulo 2^32. */
 function setPlace(fileNumber: number, position: number): void {
   placeView.setUint32(0, fileNumber, true);
   placeView.setUint32(4, Math.floor(fileNumber / U32), true);

@@ -42,7 +42,7 @@ export class StorageError extends Error {
   }
 }
 
-/** Bytes on disk differ from those that the engine wrote. It never returns such bytes as data. */
+/** Bytes on disk differ from the bytes that the engine wrote. The engine never returns such bytes as data. */
 export class CorruptionError extends StorageError {
   override readonly name: string = 'CorruptionError';
   /** Path of the damaged file, relative to the engine's directory. */

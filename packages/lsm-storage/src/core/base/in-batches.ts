@@ -1,4 +1,6 @@
-/** Enough to hide the latency of the disk, and few enough that the reads of requests do not queue for long. */
+/**
+ * The number of concurrent calls: enough to hide the latency of the disk, and few enough that the reads of requests do not queue for long.
+ */
 const CALLS_AT_ONCE = 8;
 
 /**

@@ -1,6 +1,6 @@
 /** Lends short byte arrays. Allocating one, or only a view, takes several times as long as filling it. */
 
-/** Longer arrays are not kept. */
+/** Arrays longer than this are not reused. */
 const MAX_KEPT_BYTES = 256;
 
 export class ReusedBytes {
@@ -8,7 +8,7 @@ export class ReusedBytes {
   readonly #arrays: (Uint8Array | undefined)[] = [];
   #turn = 0;
 
-  /** Returns an array with any content. It stays valid during the next call, but not the one after it. */
+  /** Returns an array that is not cleared. The array stays valid across one more call of `take`, but not across two. */
   take(length: number): Uint8Array {
     if (length > MAX_KEPT_BYTES) return new Uint8Array(length);
     this.#turn ^= 1;

@@ -24,7 +24,7 @@ export interface RecordedFile {
   readonly footerChecksum: number;
 }
 
-/** The recorded facts and the footer of a file: enough to open it without reading its ends. */
+/** The recorded facts and the footer of a file: enough to open the file without reading its header or footer. */
 export interface KnownFile extends RecordedFile {
   /** The numbers in its footer. */
   readonly footer: readonly number[];

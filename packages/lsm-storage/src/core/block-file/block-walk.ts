@@ -25,7 +25,7 @@ export interface WalkOptions {
   readonly end?: number;
   /** Limits the read rate. */
   readonly pace?: Pace | undefined;
-  /** Default: the reads bypass the queue. */
+  /** The reader for the disk reads. By default they bypass the read queue. */
   readonly reader?: DiskReader;
   /** Byte ranges to skip unread, in ascending order and within the bounds. */
   readonly gaps?: readonly Gap[];
@@ -38,7 +38,7 @@ export class BlockWalk {
   readonly #end: number;
   readonly #gaps: readonly Gap[];
   #gapsPassed = 0;
-  /** Reads up to the next gap. */
+  /** The read-ahead buffer for the bytes up to the next gap. */
   #reader: ReadAhead;
   #position: number;
 

@@ -130,7 +130,7 @@ describe('block cache', () => {
     expect(Array.from({ length: 100 }, (_, i) => blocks.peek(5000 + i))).not.toContain(undefined);
   });
 
-  it('admits repeatedly read items even if the reader loses its notes each time', () => {
+  it('admits repeatedly read items even if the reader passes a fresh `notes` array each time', () => {
     const blocks = new BlockCache(room(200)).space<number>();
     const read = (at: number): boolean => readerWithNotes(blocks)(at);
     for (let at = 0; at < 1000; at++) read(at);
@@ -178,7 +178,7 @@ describe('block cache', () => {
     expect([blocks.getNoted(7, notes, 0), dropped, cache.bytes]).toEqual(['of 2', ['of 1'], 2 + SLOT_BYTES]);
   });
 
-  it('uses a noted slot only while it holds the same item', () => {
+  it('get() uses a remembered slot only while that slot still holds the same item', () => {
     const cache = new BlockCache(room(16));
     const [blocks, others] = [cache.space<string>(), cache.space<string>()];
     blocks.put(1, 'first', 1);
@@ -222,7 +222,7 @@ describe('block cache', () => {
     for (let at = 910; at < 960; at++) expect(blocks.peek(at)).toBe('in use');
   });
 
-  it('forgets the name of an evicted item after enough other insertions', () => {
+  it('forgets that an item was evicted after enough other insertions', () => {
     const cache = new BlockCache(room(80));
     const blocks = cache.space<number>();
     blocks.put(0, 0, 1);
@@ -301,7 +301,7 @@ describe('block cache compared with LRU', () => {
     expect(calm.s3fifo - scanned.s3fifo).toBeLessThan((calm.lru - scanned.lru) / 2);
   });
 
-  it.each(readers)('has more hits when readers %s insert only the items that the cache wants', (_, by) => {
+  it.each(readers)('has more hits when readers %s insert only the items that wants() accepts', (_, by) => {
     const next = zipf(20_000, seededRandom(7));
     const read = by(new BlockCache(room(2000)).space<number>());
     const lru = new LeastRecentlyUsed(2000);

@@ -163,7 +163,7 @@ export class CacheSpace<T> {
     const noted = notes[note];
     const { misses } = this.#counts;
     notes[note] = misses;
-    // An earlier note may have been evicted with its page.
+    // No miss count is noted, perhaps because the note was evicted with its index page, so fall back to `wants`.
     if (typeof noted !== 'number') return this.wants(at, bytes);
     const cost = bytes + SLOT_BYTES;
     return this.#policy.admits(cost) && this.#policy.wantsAfter((misses - noted) * cost, this.#home, at, cost);

@@ -12,10 +12,10 @@ const U32 = 2 ** 32;
 const BYTES_PER_WORD = 1024;
 const MIN_WORDS = 1024;
 
-/** The low bits of a word hold the time step at which the name was added. The other bits come from its hash. */
+/** The low bits of a word hold the time step at which the item was added. The other bits come from the item's hash. */
 const TIME_BITS = 12;
 const LATEST = 2 ** TIME_BITS - 1;
-/** A name expires after this many steps: a quarter of the range of the time bits. */
+/** An entry of the ghost queue expires after this many steps: a quarter of the range of the time bits. */
 const STEPS = 1024;
 
 export class GhostQueue {
@@ -24,13 +24,13 @@ export class GhostQueue {
   /** The total size of all items ever added. It serves as the clock. */
   #bytes = 0;
 
-  /** A name expires once `maxBytes` of other items have been added. */
+  /** An item is forgotten once `maxBytes` of other items have been added. */
   constructor(maxBytes: number) {
     this.#words = new Uint32Array(Math.max(MIN_WORDS, 2 ** Math.ceil(Math.log2(maxBytes / BYTES_PER_WORD + 1))));
     this.#bytesPerStep = Math.max(1, maxBytes / STEPS);
   }
 
-  /** Adds or refreshes a name. Returns true if it was already present. */
+  /** Adds or refreshes the identity of an item. Returns true if it was already present. */
   remember(home: SlotHome, at: number, bytes: number): boolean {
     this.#bytes += bytes;
     const now = Math.floor(this.#bytes / this.#bytesPerStep);

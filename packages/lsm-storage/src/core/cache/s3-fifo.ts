@@ -37,8 +37,8 @@ export class S3Fifo {
   /** Free slots. */
   readonly #slots: Slot[] = [];
   /**
-   * True if the newest item evicted others, so any remaining room is accidental. Most items turn out slightly larger
-   * than the size passed to {@link S3Fifo.wants}, so a test of bytes alone would find room for each.
+   * True if the last insertion evicted other items, so the cache counts as full even if a few bytes are left. Most items turn out slightly
+   * larger than the size passed to {@link S3Fifo.wants}, so a test of bytes alone would find room for each.
    */
   #isFull = false;
   #evictions = 0;

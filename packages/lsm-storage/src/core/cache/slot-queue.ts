@@ -12,12 +12,12 @@ export interface SlotHome<T = never> {
 export class Slot<T = unknown> {
   home: SlotHome<T>;
   at: number;
-  /** `undefined` if the slot is free. */
+  /** The cached item, or `undefined` if the slot is free. */
   item: T | undefined = undefined;
   bytes: number = 0;
   /** Hits since the slot entered its queue, at most three. */
   hits: number = 0;
-  /** The queue it is in, and its neighbours there. */
+  /** The queue that holds this slot, and the slot's neighbours there. */
   queue: SlotQueue | undefined = undefined;
   older: Slot | undefined = undefined;
   newer: Slot | undefined = undefined;

@@ -40,8 +40,8 @@ export interface CheckpointOptions {
   /** The read rate of the check; see {@link VerifyOptions}. */
   readonly bytesPerSecond?: number;
   /**
-   * Called once the contents are fixed. No later write is in the checkpoint, however long the rest takes. It waits only
-   * for earlier checkpoints, and never for the disk. The checkpoint may still fail afterwards.
+   * Called once the contents of the checkpoint are fixed. No later write is included, however long the rest takes. Fixing the contents
+   * waits only for earlier checkpoints, and never for the disk. The checkpoint may still fail afterwards.
    */
   readonly decided?: () => void;
 }
@@ -53,13 +53,13 @@ const CHECKPOINT = new OptionNames<CheckpointOptions>('checkpoint', {
 });
 
 export interface Checkpoint {
-  /** Its directory, relative to the store's. */
+  /** The directory of the checkpoint, relative to the store's directory. */
   readonly path: string;
   /** The checkpoint contains all writes up to this sequence. */
   readonly sequence: number;
   readonly runs: number;
   readonly valueFiles: number;
-  /** The size of its runs and value files. It shares them with the store until the store removes them. */
+  /** The size of the checkpoint's runs and value files. The store shares these files until it removes them. */
   readonly bytes: number;
 }
 
@@ -77,7 +77,7 @@ export interface CheckpointsDependencies {
   readonly waitingWrites: () => Promise<unknown> | undefined;
   /** Flushes the writes that are in memtables now, and calls `work` before any later write is flushed. */
   readonly flushThen: <T>(work: () => Promise<T>) => Promise<T>;
-  /** Takes ownership of the manifest. */
+  /** Opens a store read-only, and takes ownership of the manifest. */
   readonly openForReading: (fileSystem: FileSystem, manifest: Manifest) => Promise<OpenedForReading>;
 }
 
@@ -245,7 +245,7 @@ export class Checkpoints {
     await fileSystem.removeDirectory(CHECKPOINTS_DIRECTORY);
   }
 
-  /** Returns `undefined` if the directory does not exist. */
+  /** Lists the files of a checkpoint. Returns `undefined` if its directory does not exist. */
   async #filesOf(name: string): Promise<readonly string[] | undefined> {
     const { fileSystem } = this.#use;
     if (!(await fileSystem.exists(CHECKPOINTS_DIRECTORY))) return undefined;

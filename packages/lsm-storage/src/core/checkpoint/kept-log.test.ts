@@ -173,7 +173,7 @@ describe('kept log', () => {
     await engine.close();
   });
 
-  it('has no gap after a period in which it could be neither extended nor removed', async () => {
+  it('has no gap after a period in which both linking a segment and removing the archive failed', async () => {
     const disk = new CrashableFileSystem();
     const first = await openOn(disk);
     await first.keptLog.begin('a');

@@ -14,7 +14,7 @@ export interface KeptSegment {
 export interface KeptSegmentsFound {
   /** The directory of the segments, relative to the store's. */
   readonly path: string;
-  /** Oldest first. They never change. */
+  /** The kept segments, oldest first. Their files never change. */
   readonly segments: readonly KeptSegment[];
 }
 

@@ -102,6 +102,6 @@ function operationAt(bytes: Uint8Array, at: number, codec: Codec, place: Place):
   const packed = kind === KIND_PACKED_PUT ? packedValueAt(bytes, restStart, restStart + rest.length) : undefined;
   const value = packed === undefined ? copyBytes(rest) : openValue(packed, packed.rawLength, codec, place);
   const put = { type: 'put', key, meta, deadline, value } as const;
-  // A restore must repeat every write that the store has accepted.
+  // `anyDeadline` lets a restore replay a write with a very early deadline, which the store has already accepted.
   return isTooEarly(deadline) ? { ...put, anyDeadline: true } : put;
 }

@@ -31,7 +31,7 @@ export interface RecoveredSegments {
   readonly nextSegment: number;
 }
 
-/** A group as the memtable holds it. Its first part starts with room for the frame header. */
+/** A group of writes as the memtable holds it. Its first part starts with room for the frame header. */
 export interface LoggedGroup {
   readonly parts: readonly Uint8Array[];
   readonly firstSequence: number;
@@ -40,7 +40,7 @@ export interface LoggedGroup {
 
 /** Identifies the writer of this log. Each time that the store is opened counts as a new writer. */
 export interface LogWriter {
-  /** The identity in its segment headers. */
+  /** The identity that this writer stores in its segment headers. */
   readonly identity: number;
   /** Resolves once the manifest has durably recorded this opening. */
   recordOpening(): Promise<void>;
@@ -62,11 +62,11 @@ interface ActiveSegment {
 /** Recovery must search this many bytes after the last frame for the remains of a crash. */
 const MAX_EXTENT_BYTES = 8 * 1024 * 1024;
 
-/** Zeros are written up to the next multiple of this size. More would be a noticeable pause for the waiting writers. */
+/** Zeros are written up to the next multiple of this size. A larger size would pause the waiting writers noticeably. */
 const ZEROS: Uint8Array = new Uint8Array(256 * 1024);
 /** The first preallocation is small, because many segments get only a few groups, as when the store is soon closed or erased. */
 const FIRST_ZEROS_BYTES = 16 * 1024;
-/** Zeros are written only if this many groups fit into them. For larger groups they cost as much as they save. */
+/** Zeros are preallocated only if this many groups fit into them. For larger groups, writing zeros costs as much time as it saves. */
 const MIN_GROUPS_AHEAD = 4;
 
 export class CommitLog {
@@ -287,16 +287,13 @@ export class CommitLog {
     await this.seal(nextSequence);
     this.#active = undefined;
     this.#older.push({ number: active.number, bytes: active.bytes });
-    // Another sync may have begun after the one that sealing waited for.
+    // Wait again, because another sync may have begun since `seal` waited.
     await this.#syncing.catch(() => undefined);
     await active.file.close();
   }
 }
 
-/**
- * Turns every sync failure into `IO_ERROR`. It leaves durability unknown, so it must not look like a retryable full
- * disk.
- */
+/** Turns every sync failure into `IO_ERROR`. A failed sync leaves durability unknown, so it must not look like a retryable full disk. */
 async function syncFile(file: StorageFile): Promise<void> {
   try {
     await file.sync();

@@ -77,7 +77,7 @@ export function decodeFrameHeader(
   segment: number,
   position: number,
 ): FrameHeader | undefined {
-  // The cheap test first: the search for later frames tries every position of a segment.
+  // Do the cheap test first, because the search for later frames tries every position of a segment.
   if (bytes.length - start < FRAME_HEADER_BYTES || readU32(bytes, start + AT.segment) !== segment) {
     return undefined;
   }

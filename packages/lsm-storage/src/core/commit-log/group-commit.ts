@@ -23,7 +23,7 @@ export interface GroupCommitTarget {
   admit(memtable: Memtable, makesRoom: boolean): Promise<void>;
   /** Logs a group, and makes it as durable as its acknowledgement promises. */
   append(group: ClosedGroup): Promise<void>;
-  /** Tries to free space on a full disk for waiting writes that make room. Returns true if they should be retried. */
+  /** Tries to free space on a full disk, so that waiting deletions can be logged. Returns true if the writes should be retried. */
   findRoom(): Promise<boolean>;
   /** Makes the writes of an acknowledged group visible to readers. */
   publish(lastSequence: number): void;
@@ -48,11 +48,11 @@ interface Group {
   bytes: number;
   /** True if any of its writes frees disk space. */
   makesRoom: boolean;
-  /** Set when the group is closed. */
+  /** The bytes of the group, set when the group is closed. */
   parts: readonly Uint8Array[] | undefined;
 }
 
-/** Under steady load a group would never stop growing, and each turn delays its first write. */
+/** A group waits at most this many turns of the event loop for more writes. Under steady load it would otherwise never stop growing. */
 const MAX_GATHER_TURNS = 4;
 
 export class GroupCommit {
@@ -179,7 +179,7 @@ export class GroupCommit {
     }
   }
 
-  /** True if any queued group makes room. The groups ahead of it must then be logged too. */
+  /** True if any queued group frees disk space. The groups ahead of that group must then be logged too. */
   #makesRoom(): boolean {
     return this.#queue.some((group) => group.makesRoom);
   }

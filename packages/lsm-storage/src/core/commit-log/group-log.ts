@@ -17,7 +17,7 @@ export interface GroupLogDependencies {
 const SYNC_AHEAD_BYTES = 8 * 1024 * 1024;
 
 export class GroupLog {
-  /** Counters for the statistics, under the same names. */
+  /** Counters that the engine's statistics report under the same names. */
   readonly counts: { syncs: number; syncMs: number } = { syncs: 0, syncMs: 0 };
   readonly #use: GroupLogDependencies;
   readonly #options: ResolvedOptions;
@@ -54,7 +54,7 @@ export class GroupLog {
       memtable.segments.push(await log.beginSegment(firstSequence));
       this.#logged = memtable;
     }
-    // The append may include the sync.
+    // Start the timer before the append, because the append may include the sync.
     const begunAt = monotonicMsOf(clock);
     await log.append(group);
     this.#nextSequence = firstSequence + group.entries;
@@ -67,7 +67,7 @@ export class GroupLog {
     await this.#appending.catch(() => undefined);
     const [memtable, nextSequence] = [this.#logged, this.#nextSequence];
     if (memtable === undefined || nextSequence === undefined) return;
-    // If this fails, the next group starts a new segment.
+    // Cleared first, so that the next group starts a new segment if this attempt fails.
     this.#logged = undefined;
     try {
       memtable.segments.push(await this.#use.log.beginSegment(nextSequence));

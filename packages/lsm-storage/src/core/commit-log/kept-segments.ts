@@ -17,7 +17,7 @@ import type { Segment } from './commit-log.ts';
 const MAX_BYTES = 1024 * 1024 * 1024;
 
 interface Archive {
-  /** Oldest first. */
+  /** The kept segments, oldest first. */
   readonly segments: readonly Segment[];
   /** The number of the newest segment ever kept. */
   readonly newest: number;
@@ -51,7 +51,7 @@ export class KeptSegments {
         if (await fileSystem.exists(pathOf(name))) await this.#clear(name);
         await fileSystem.createDirectory(pathOf(name));
         await fileSystem.syncDirectory(KEPT_DIRECTORY);
-        // The marker may exist from here on, even if this call fails, so the directory must get every segment.
+        // Register the archive now: its marker file may exist even if this call fails, and a marked directory must get every segment.
         kept.set(name, { segments: [], newest: 0 });
       }
       const whole = `${pathOf(name)}/${KEPT_FILE}`;
@@ -142,7 +142,7 @@ export class KeptSegments {
     await this.#end(kept, name);
   }
 
-  /** If this fails, the directory may still be valid, so it keeps receiving segments until the marker is gone. */
+  /** Ends an archive. If that fails, the archive may still look valid, so it keeps receiving segments until its marker file is gone. */
   async #end(kept: Map<string, Archive>, name: string): Promise<void> {
     if (!kept.has(name)) return;
     // A directory that was removed from outside counts as ended.

@@ -7,7 +7,10 @@ import type { FileSystem, StorageFile } from '../ports/file-system.ts';
 import { encodeSeal } from './frame.ts';
 
 export interface SegmentOrigin {
-  /** If false, a valid group after a torn one does not prove that the torn one was ever durable. */
+  /**
+   * True if each group was synced before the next. If false, a valid group after a torn group does not prove that the torn group was ever
+   * durable.
+   */
   readonly syncsEachGroup: boolean;
   /** Identifies the opening that wrote the segment. 0 in older segments that have no identity. */
   readonly identity: number;

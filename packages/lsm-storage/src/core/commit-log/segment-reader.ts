@@ -129,8 +129,7 @@ class SegmentReader {
   }
 
   async #readChunk(position: number, length: number): Promise<void> {
-    // Read the next header together with a long frame. Otherwise a whole chunk would be read for it, and then read
-    // again.
+    // Read the next header together with a long frame. Otherwise a whole chunk would be read for that header, and then read again.
     const wanted = Math.max(length + FRAME_HEADER_BYTES, CHUNK_BYTES, this.#pool?.slabBytes ?? 0);
     const bytes = Math.min(wanted, this.#bytes - position);
     const memory = this.#pool?.take(bytes);
@@ -172,7 +171,9 @@ class SegmentReader {
   }
 }
 
-/** The length without the trailing zeros. A preallocated segment ends with megabytes of them, so it tests four at a time. */
+/**
+ * Returns the length without the trailing zeros. A preallocated segment ends with megabytes of zeros, so four bytes are tested at a time.
+ */
 function lengthWithoutZeros(bytes: Uint8Array): number {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
   let { length } = bytes;

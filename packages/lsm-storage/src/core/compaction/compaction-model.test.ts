@@ -11,9 +11,9 @@ const MIB = 1024 * 1024;
 const TERMS = { scaling: 2, garbageRatio: 0.5, now: 0, heldTombstones: new Set<number>() };
 
 interface Growth {
-  /** Bytes that flushes and merges wrote, over bytes that were flushed. */
+  /** The bytes that flushes and merges wrote, divided by the bytes that were flushed. */
   readonly writeAmplification: number;
-  /** The most runs that were left after all merges were done, and their mean. */
+  /** The maximum and the mean number of runs that were left once the merges after a flush were done. */
   readonly maxRuns: number;
   readonly meanRuns: number;
 }
@@ -51,7 +51,7 @@ describe('the scaling parameter', () => {
       return [scaling, round(writeAmplification), maxRuns, round(meanRuns)];
     });
     expect(table).toEqual([
-      // w, bytes written per byte flushed, most runs, mean runs; after 4096 flushes of 1 MiB
+      // The columns are: scaling parameter w, bytes written per byte flushed, maximum runs, and mean runs, after 4096 flushes of 1 MiB.
       [8, 4, 30, 15],
       [4, 4.9, 22, 11],
       [2, 7, 18, 9],

@@ -26,8 +26,8 @@ export interface CompactionPlan {
   /** The damaged part to remove from the single input. */
   readonly cut?: RunLoss;
   /**
-   * Sorted ranges that have all entries and range tombstones of the newer inputs. A merge leaves the other files of the
-   * oldest input as they are. Default: it goes by the key bounds of the files.
+   * Sorted ranges that contain all entries and range tombstones of the newer inputs. A merge does not rewrite the files of the oldest input
+   * outside them. By default, the merge uses the key bounds of the files.
    */
   readonly changed?: readonly KeyRange[];
   /** The new window of the single fragment in `files`. Default: a rewrite keeps the window. */
@@ -77,7 +77,7 @@ export interface CompactionTerms {
   readonly overdue?: boolean;
   /** True if disk space is short. Default false. */
   readonly short?: boolean;
-  /** The free space above the level at which writes are refused; negative below it. Read if `short`. Default 0. */
+  /** The free space above the level at which writes are refused; negative below it. Used only if `short` is true. Default 0. */
   readonly spareBytes?: number;
   /** Optional work leaves the files up to this number alone. Default 0. */
   readonly pinnedUpTo?: number;
@@ -108,7 +108,10 @@ export function outputBytes(plan: CompactionPlan, runs: readonly RunOutline[]): 
   return bytesOf(inputFilesOf(plan, runs)) + plannedValueBytes(plan, runs);
 }
 
-/** The bytes of the values that a plan relocates. Whole runs have far fewer references than their fragments together. */
+/**
+ * Returns the bytes of the values that a plan relocates. It uses whole runs where it can: they have far fewer references than their
+ * fragments.
+ */
 export function plannedValueBytes(plan: CompactionPlan, runs: readonly RunOutline[]): number {
   if (plan.cut !== undefined) return relocatedBytes(plan.relocate, inputFilesOf(plan, runs));
   return relocatedBytes(

@@ -37,12 +37,12 @@ export class Overwrites {
   readonly #weighed: WeakMap<Run, Overwritten> = new WeakMap();
   readonly #isSpaceShort: () => boolean;
 
-  /** While space is short, it also samples the runs that have no value files below them. */
+  /** While `isSpaceShort` returns true, runs are sampled even if no older run points to value files. */
   constructor(isSpaceShort: () => boolean) {
     this.#isSpaceShort = isSpaceShort;
   }
 
-  /** The hidden garbage, as far as the runs have been sampled. */
+  /** Returns the size of the overwritten entries and values in these runs, as far as the runs have been sampled. */
   in(runs: readonly Run[]): Overwritten {
     const larger = (newer: readonly Run[], name: keyof Overwritten): number => {
       const totalIn = (estimates: WeakMap<Run, Overwritten>): number =>
@@ -93,7 +93,7 @@ function aboveValues(runs: readonly Run[]): readonly Run[] {
   return runs.slice(0, Math.max(0, end));
 }
 
-/** Resolves to `undefined` if it was cancelled. */
+/** Estimates the bytes that a run overwrites in older runs. Resolves to `undefined` if cancelled. */
 async function overwrittenBy(
   run: Run,
   older: readonly Run[],
@@ -113,12 +113,12 @@ async function overwrittenBy(
     runBytes += represented * found.runBytes;
     valueBytes += represented * found.valueBytes;
   }
-  // One very large value in the sample must not stand for more than there is.
+  // Cap the estimate at the values of the older runs, because one very large value in the sample could inflate it.
   const below = older.reduce((sum, { description }) => sum + referencedBytes(description), 0);
   return { runBytes, valueBytes: Math.min(below, Math.round(valueBytes)) };
 }
 
-/** Resolves to `undefined` if it was cancelled. */
+/** Estimates the bytes that a run overwrites, from the byte samples of the older runs. Resolves to `undefined` if cancelled. */
 async function weighOverwritten(
   run: Run,
   older: readonly Run[],
@@ -131,7 +131,7 @@ async function weighOverwritten(
     for (const { key, runBytes, valueBytes } of sample ?? []) {
       if (cancelled()) break;
       if ((await run.find(key, hashKey(key), reader)) === undefined) continue;
-      // The oldest run that hides an entry counts it.
+      // An overwritten entry is counted only once, for the oldest run that hides it.
       const between = older.slice(0, i);
       if ([run, ...between].some((each) => each.deletedByRange(key))) continue;
       if ((await sizeOfNewest(key, between, reader)) !== NOTHING) continue;
@@ -142,12 +142,12 @@ async function weighOverwritten(
   return cancelled() ? undefined : sum;
 }
 
-/** A smaller run cannot hide enough garbage to be worth a sample of its bytes. */
+/** True if a run is large enough to be sampled by bytes. A smaller run cannot contain enough garbage to be worth the sample. */
 export function isLarge({ description }: Run): boolean {
   return description.bytes + referencedBytes(description) >= MIN_RECLAIMED_BYTES;
 }
 
-/** The size of the newest entry of a key. In the run it counts as an average entry. */
+/** Returns the size of the newest entry of a key. For its bytes in the run file, the run's average entry size is used. */
 async function sizeOfNewest(key: Uint8Array, runs: readonly Run[], reader: DiskReader): Promise<Overwritten> {
   const hash = hashKey(key);
   for (const run of runs) {

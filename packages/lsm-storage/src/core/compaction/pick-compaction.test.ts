@@ -14,7 +14,7 @@ type Files = readonly ValueFileDescription[];
 const planFull = (list: readonly RunDescription[], files: Files): CompactionPlan | undefined =>
   planFullOf(list, new ValueUsage(list, files));
 
-/** Newest first, numbered from the count down to 1. */
+/** Describes runs, newest first. Their numbers count down to 1. */
 function runs(...given: readonly Partial<RunDescription>[]): RunDescription[] {
   return given.map((each, i) => runOf({ number: given.length - i, ...each }));
 }
@@ -128,7 +128,7 @@ describe('compaction for garbage', () => {
 });
 
 describe('compaction for hidden garbage', () => {
-  /** 2,000 kB of values. Of file 7, 400 kB are known to be garbage. */
+  /** The files hold 2,000 kB of values. In file 7, 400 kB are known to be garbage. */
   const files = [file(7, 10_000), file(8, 10_000)];
   const list = runs(
     { bytes: 50 * KIB, references: [uses(8, 10_000)] },
@@ -183,7 +183,7 @@ describe('compaction for tombstones', () => {
   const pick = (list: readonly RunDescription[], terms: Partial<CompactionTerms> = {}) =>
     pickCompaction(list, [], { ...TERMS, scaling: 8, ...terms });
 
-  it('rewrites the oldest run when it is mostly tombstones, unless they are held', () => {
+  it('rewrites the oldest run when it is mostly tombstones, unless the purge rules retain them', () => {
     const list = runs({ bytes: KIB }, { bytes: 300 * KIB, entries: 9, tombstones: 5 });
     expect(pick(list)).toEqual({ inputs: [1], relocate: [], oldest: true, reason: 'tombstones' });
     expect(pick(list, { heldTombstones: new Set([1]) })).toBeUndefined();
@@ -203,7 +203,7 @@ describe('compaction for tombstones', () => {
     expect(pick(runs(deletes, {}, deletes, { entries: 721 }))?.inputs).toEqual([4, 3]);
   });
 
-  it('rewrites a run of held tombstones only once enough new tombstones lie above it', () => {
+  it('rewrites a run of retained tombstones only once newer runs have enough new tombstones', () => {
     const held = { entries: 10_000, tombstones: 10_000 };
     const heldTombstones = new Set([1]);
     expect(pick(runs({ entries: 100, tombstones: 100 }, held), { heldTombstones })).toBeUndefined();

@@ -12,17 +12,17 @@ import type { RunDescription, ValueReference } from '../ports/manifest.ts';
 import { type CompactionPlan, type CompactionTerms, planOf } from './compaction-plan.ts';
 import { spaceNeeded } from './steps.ts';
 
-/** Collects down to this fraction of the ratio, so that a little new garbage does not trigger it again. */
+/** Garbage is collected down to this fraction of `garbageRatio`, so that a little new garbage does not trigger another collection. */
 const MARGIN = 0.8;
 
 /** An idle store relocates the live values of a file with more than this share of garbage. */
 const WORTH_MOVING_IDLY = 0.2;
 
-/** Less hidden garbage is left to tier merges. */
+/** Hidden garbage below this size is left to tier merges. */
 export const MIN_HIDDEN_BYTES: number = 64 * 1024;
 /** A quiet store merges its runs once this share of the value files is hidden garbage. */
 const WORTH_REVEALING = 0.05;
-/** That merge may rewrite this many bytes of runs for each byte that it reveals. */
+/** The merge of a quiet store may rewrite this many bytes of runs for each byte of hidden garbage that it reveals. */
 const BYTES_PER_REVEALED = 8;
 
 /**
@@ -32,7 +32,7 @@ const BYTES_PER_REVEALED = 8;
 const PASS_SHARE = 1 / 4;
 const MIN_PASS_BYTES = 16 * 1024 * 1024;
 export const MAX_PASS_BYTES: number = 4 * 1024 * 1024 * 1024;
-/** The upper bound grows with the runs, so that the entries rewritten for each relocated byte do not. */
+/** The upper bound of a pass grows with the size of the runs, so that the entries rewritten for each relocated byte stay bounded. */
 const MAX_PASS_PER_RUN_BYTE = 16;
 /** Relocated values may fill this share of the free space. The rest is for the merged run, and for new writes. */
 const FREE_SHARE = 1 / 3;
@@ -131,8 +131,8 @@ function planMove(runs: readonly RunDescription[], files: readonly FileGarbage[]
 }
 
 /**
- * Takes files from the front until their live bytes would exceed `bytes`. Leaves out those that would make the step of
- * one run file too long. Takes at least one.
+ * Takes files from the front until their live bytes would exceed `bytes`. Skips files that would make the step of one run file too long.
+ * Takes at least one file.
  */
 export function upTo(
   bytes: number,

@@ -13,11 +13,11 @@ import { passBytes, upTo } from './plan-garbage.ts';
 /** The share of the live data that may stay as garbage of range deletions, and as any garbage on a full disk. */
 const AMPLE_SHARE = 0.05;
 export const SHORT_SHARE = 0.01;
-/** Garbage is deleted by ranges, overwritten, or unreferenced in value files. Each kind gets an equal part of the share. */
+/** There are three kinds of garbage: range-deleted, overwritten, and unreferenced in value files. Each gets an equal part of the share. */
 const KINDS = 3;
-/** A relocation rewrites many keys, so it aims this far below its limit. */
+/** A relocation rewrites many keys, so it reduces the garbage to this fraction of the limit. */
 const MARGIN = 1 / 2;
-/** Overwrites go on, so their garbage is collected in smaller portions: the files are emptier if it waits longer. */
+/** Overwrites keep creating garbage, so it is collected in smaller portions: the longer a file waits, the less live data must be copied. */
 const OVERWRITES_MARGIN = 3 / 4;
 /** A merge that rewrites fewer bytes than it reveals may begin at this share of the allowed garbage. */
 const WORTH_REVEALING = 1 / 8;
@@ -76,7 +76,7 @@ function planExcess(
   return planRelocation(runs, values, Math.min(total - OVERWRITES_MARGIN * allowed, garbage - allowed / 4), terms);
 }
 
-/** Rewrites the file of which range tombstones delete the most for its size. */
+/** Plans to rewrite the run file with the most range-deleted bytes relative to its size. */
 function planDeleted(runs: readonly RunOutline[], terms: CompactionTerms): CompactionPlan | undefined {
   const { deletedByFile, pinnedUpTo = 0 } = terms;
   let best: RunDescription | undefined;
@@ -94,7 +94,7 @@ function planDeleted(runs: readonly RunOutline[], terms: CompactionTerms): Compa
 function planOverwritten(runs: readonly RunOutline[], terms: CompactionTerms): CompactionPlan | undefined {
   const blocked = runs.findIndex((run) => !filesOf(run).every((file) => isRewritable(file, terms)));
   const end = blocked < 0 ? runs.length : blocked;
-  // Otherwise garbage in a blocked run would cause a merge after each flush.
+  // The merge must cover most of the runs' bytes. Otherwise garbage in a run that cannot be merged would cause a merge after each flush.
   const reachesMost = 2 * bytesOf(runs.slice(0, end)) > bytesOf(runs);
   return end > 1 && reachesMost ? planOf(runs, 0, end, 'garbage') : undefined;
 }
@@ -115,7 +115,7 @@ function planRelocation(
   let missing = wantedBytes;
   for (const file of values.emptiestFirst) {
     if (missing <= 0) break;
-    // A file that must wait counts too, so that fuller files are not copied in its place.
+    // A file that cannot be relocated yet counts too, so that files with less garbage are not copied in its place.
     missing -= file.garbage;
     if (file.file > pinnedUpTo && !blocked.has(file.file) && file.bytes - file.garbage <= space) emptiest.push(file);
   }

@@ -31,17 +31,17 @@ export class DeletedPart {
     this.#file = file;
   }
 
-  /** Its size in the run file. It is 0 if no entry is deleted. */
+  /** The size of the deleted part in the run file. It is 0 if no entry is deleted. */
   get runBytes(): number {
     return this.#runBytes;
   }
 
-  /** Its size in the run file and in value files. */
+  /** The size of the deleted part in the run file and in value files. */
   get bytes(): number {
     return this.#runBytes + this.#valueBytes;
   }
 
-  /** The deleted values. None is counted twice. */
+  /** The references to the deleted values. No value is counted twice. */
   get references(): readonly ValueReference[] {
     return [...this.#references.values()];
   }
@@ -69,7 +69,7 @@ export class DeletedPart {
     this.#measured = mergeRanges([this.#measured, done]);
   }
 
-  /** Returns the part of the range that it has measured. */
+  /** Measures the deleted entries in a range. Returns the part of the range that was measured before any cancellation. */
   async #add(range: KeyRange, reader: DiskReader, cancelled: () => boolean): Promise<KeyRange> {
     const hasValues = this.#file.description.references.length > 0;
     const done = hasValues ? await this.#addValues(range, reader, cancelled) : range;
@@ -115,7 +115,7 @@ export function whollyDeleted(runs: readonly Run[]): SortedRun[] {
   return filesUnderRanges(runs).flatMap(({ file, ranges }) => (isCovered(file.description, ranges) ? [file] : []));
 }
 
-/** Returns each file that has newer range tombstones above it, with all of these. `runs` must be newest first. */
+/** Returns each file for which newer runs have range tombstones, together with those tombstones. `runs` must be newest first. */
 export function filesUnderRanges(runs: readonly Run[]): { file: SortedRun; ranges: readonly KeyRange[] }[] {
   let sum: readonly KeyRange[] = [];
   const downTo = runs.map((run) => (sum = run.ranges.length === 0 ? sum : mergeRanges([sum, run.ranges])));

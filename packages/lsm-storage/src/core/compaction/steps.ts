@@ -73,7 +73,7 @@ export function spaceNeeded(plan: CompactionPlan, runs: readonly RunOutline[], f
 
 /** The most that one step writes for the base, and for the files of newer runs that begin in its window. */
 export function maxStepBytes(newerRuns: number, fragmentBytes: number, largestFileBytes: number): number {
-  // The last file may exceed each of the two limits.
+  // The limits for the base and for the newer runs may each be exceeded by one file.
   const base = fragmentBytes + largestFileBytes;
   return newerRuns === 0 ? base : base + newerRuns * FRAGMENTS_PER_NEWER_RUN * fragmentBytes + largestFileBytes;
 }

@@ -26,7 +26,7 @@ export function tierShape(scaling: number): TierShape {
   return { growth: 2 + scaling, threshold: 2 + scaling };
 }
 
-/** Returns the tier of each run, newest first. It follows from the size, but is never below the tier of a newer run. */
+/** Returns the tier of each run, newest first. A tier follows from the run's size, but is never below the tier of a newer run. */
 export function tiersOf(runs: readonly RunDescription[], growth: number): number[] {
   let highest = 0;
   return runs.map((run) => {

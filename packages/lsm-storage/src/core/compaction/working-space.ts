@@ -4,9 +4,9 @@ import { bytesOf, largestFileBytesOf, type RunOutline } from '../manifest/run-ou
 import type { ValueUsage } from '../manifest/value-usage.ts';
 import { maxStepBytes } from './steps.ts';
 
-/** Fragments grow with the store beyond this count, because each has its own references to the value files. */
+/** Beyond this count, fragments grow in size instead of number, because each fragment has its own references to the value files. */
 const FRAGMENTS_PER_STORE = 4096;
-/** Enough to rewrite two neighbours and the value file of one. */
+/** The minimum working space, in fragments: enough to rewrite two adjacent fragments and the value file of one of them. */
 const MIN_FRAGMENTS = 4;
 /**
  * A relocation frees its files only after it has rewritten all runs that point to them. Its cost stays linear if it has
@@ -17,15 +17,15 @@ const RELOCATED_PER_RUN_BYTE = 2;
 /** One very large file of an earlier release must not make a store with plenty of space count as full. */
 const MAX_WORKING_SHARE = 1 / 16;
 /**
- * Space is short below this share of the store, plus `SHORT_BYTES` and `SHORT_MEMTABLES`. A node pauses moves or writes
- * only later.
+ * Space counts as short below this share of the store, plus `SHORT_BYTES` and `SHORT_MEMTABLES`. A node pauses data moves or writes only at
+ * a lower level.
  */
 const SHORT_SHARE = 1 / 6;
 const SHORT_BYTES = 64 * 1024 * 1024;
 const SHORT_MEMTABLES = 6;
 
 export interface StoreFiles {
-  /** Newest first. */
+  /** The runs, newest first. */
   readonly runs: readonly RunOutline[];
   readonly values: Pick<ValueUsage, 'bytes' | 'largestBytes'>;
 }

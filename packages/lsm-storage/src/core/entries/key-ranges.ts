@@ -20,7 +20,7 @@ export function rangeCovering<R extends KeyRange>(ranges: readonly R[], key: Uin
   return last !== undefined && endsAfter(last.to, key) ? last : undefined;
 }
 
-/** `ranges` must be sorted and disjoint. */
+/** True if one of the ranges covers the key. `ranges` must be sorted and disjoint. */
 export function coversKey(ranges: readonly KeyRange[], key: Uint8Array): boolean {
   return rangeCovering(ranges, key) !== undefined;
 }
@@ -54,7 +54,7 @@ export function subtractRanges(ranges: readonly KeyRange[], removed: readonly Ke
   return gapStarts.flatMap((from, i) => (from === undefined ? [] : clipRanges(ranges, { from, to: removed[i]?.from })));
 }
 
-/** `undefined` stands for no end. */
+/** Returns the smaller of two range ends. `undefined` stands for no end. */
 export function earlierEnd(left: Uint8Array | undefined, right: Uint8Array | undefined): Uint8Array | undefined {
   return endsAfter(left, right) ? right : left;
 }

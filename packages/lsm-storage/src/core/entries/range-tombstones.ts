@@ -25,12 +25,12 @@ interface Cell {
   readonly below: Cell | undefined;
 }
 
-/** The memory overhead of a cut and of a cell, excluding the key. */
+/** The memory overhead of a cut (a boundary between fragments) and of a cell, excluding the key. */
 const CUT_BYTES = 96;
 const CELL_BYTES = 32;
 
 export class RangeTombstones {
-  /** The cuts in key order. The stack of each reaches to the next cut; the last one has no end. */
+  /** The boundaries between fragments, in key order. The stack of each boundary applies up to the next one; the last stack has no end. */
   readonly #cuts: Uint8Array[] = [];
   readonly #stacks: (Cell | undefined)[] = [];
   #bytes = 0;

@@ -35,9 +35,9 @@ export class PackedValue implements StoredBytes {
 
 export interface VersionedEntry {
   readonly key: Uint8Array;
-  /** Empty when none was given. */
+  /** The caller's metadata, which is empty if none was given. */
   readonly meta: Uint8Array;
-  /** Milliseconds since 1970; 0: none. */
+  /** The expiry time in milliseconds since 1970, or 0 for no deadline. */
   readonly deadline: number;
   /** The value, a pointer to it, or `undefined` for a tombstone. */
   readonly value: Uint8Array | PackedValue | ValuePointer | undefined;
@@ -94,6 +94,6 @@ export interface CursorStart {
   readonly reverse: boolean;
   /** If true, the block in which a run's cursor starts is cached like the block of a lookup. */
   readonly caches?: boolean;
-  /** If true, a run's cursor reuses the memory of a key for the key after the next. */
+  /** If true, a run's cursor reuses key buffers: each key is overwritten two steps later. */
   readonly lends?: boolean;
 }

@@ -34,7 +34,7 @@ export interface ErasureProgress {
   /** An estimate of the finished share of the pass, from 0 to 1. It never falls. */
   readonly share: number;
   readonly bytesWritten: number;
-  /** `undefined` in the stage `log`. */
+  /** The cut of this pass. It is `undefined` in the stage `log`. */
   readonly cut: ErasureCut | undefined;
   readonly heldBy: readonly ErasureObstacle[];
 }
@@ -43,7 +43,7 @@ export interface ErasureReport {
   /** True if no obstacle is left. Only then are the deleted data gone from all files. */
   readonly complete: boolean;
   readonly heldBy: readonly ErasureObstacle[];
-  /** `undefined` if the disk had no room to flush the log. */
+  /** The cut of this pass, or `undefined` if the disk had no room to flush the log. */
   readonly cut: ErasureCut | undefined;
   /** The bytes of the new runs and value files. */
   readonly bytesWritten: number;
@@ -61,7 +61,7 @@ export interface ErasureObstacle {
 
 export interface ResolvedEraseOptions extends Pick<EraseOptions, 'cut' | 'signal' | 'onProgress'> {
   readonly isFullPace: boolean;
-  /** Sorted and disjoint. */
+  /** The key ranges that need no erasure, sorted and disjoint. */
   readonly except: readonly KeyRange[];
   readonly waitMs: number;
 }

@@ -1,4 +1,4 @@
-/** Erases beside random writes, aborts and crashes, and compares the store and its files with a model. */
+/** Runs erase() during random writes, aborts and crashes, and compares the store and its files with a model. */
 
 import { describe, expect, it } from 'vitest';
 import { CrashableFileSystem, type Random, seededRandom } from '../../contract/index.ts';
@@ -73,7 +73,7 @@ async function runSeed(seed: number): Promise<void> {
   await scene.engine.close();
 }
 
-describe('erase beside writes, aborts, crashes and repairs', () => {
+describe('erase() during writes, aborts, crashes and repairs', () => {
   it.each(numbersBelow(soak.times(50, 8)))(
     'loses no entry and leaves no trace with the seed %i',
     { tags: 'thorough' },

@@ -1,4 +1,4 @@
-/** One call of `erase`. Its steps share the pace, the check for room, the cancellation and the progress. */
+/** The state of one call of `erase`. Its steps share the rate limit, the check for disk space, the cancellation and the progress. */
 
 import { StorageError } from '../base/errors.ts';
 import type { CommitLog } from '../commit-log/commit-log.ts';

@@ -95,7 +95,7 @@ describe('erase', () => {
     expect(report.complete).toBe(true);
   });
 
-  it('lets close() end the pass between two steps of the manifest', async () => {
+  it('is cancelled by close() between two steps of erasing the manifest', async () => {
     const { disk, engine } = await filledScene();
     await engine.close();
     let steps = 0;
@@ -204,7 +204,7 @@ describe('the pace of erase', () => {
 });
 
 describe('the obstacles of erase', () => {
-  it('names the files of a reader, and completes when the reader ends during the wait', async () => {
+  it('names the files that a reader holds, and completes if the reader is released during the wait', async () => {
     const { disk, clock, engine, erase } = await filledScene();
     const snapshot = engine.snapshot();
     await deleteKeys(engine, everyTenth);

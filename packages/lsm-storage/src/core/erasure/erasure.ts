@@ -102,7 +102,7 @@ export class Erasure {
         pass.heldBy = lasting;
         await noting(pass, () => this.steps.eraseManifest(pass));
         lasting = pass.heldBy;
-        // A checkpoint may have copied the old manifest meanwhile.
+        // Check again, because a checkpoint may have copied the old manifest meanwhile.
         continue;
       }
       pass.heldBy = [...lasting, ...leftovers];

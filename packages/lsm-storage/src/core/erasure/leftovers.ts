@@ -56,7 +56,7 @@ async function replacedFiles(pass: ErasurePass, isReplaced: IsReplaced): Promise
       found.push({ kind: 'reader', path, message: `${path} stays until an old snapshot or iterator is released` });
       continue;
     }
-    // After a failed edit, the manifest may list files that the store does not know.
+    // Stop if a manifest edit has failed: the manifest may then list files that the store does not know.
     pass.check();
     try {
       if (await isOwn(fileSystem, file)) await fileSystem.remove(path);

@@ -23,7 +23,7 @@ export async function mergeOldRuns(pass: ErasurePass): Promise<void> {
   const oldest = await version.heldDuring(oldestRunToMerge(pass, oldRuns));
   if (oldest === undefined) return;
   const planned = (): Promise<CompactionPlan | undefined> => planMerge(pass, oldest.description.firstSequence);
-  // If disk space is low, each plan merges only some of the runs.
+  // Repeat until no plan is left, because each plan merges only some of the runs if disk space is low.
   while (await pass.rewrite(planned, (share) => share));
 }
 
@@ -77,7 +77,7 @@ async function planMerge(pass: ErasurePass, firstSequence: number): Promise<Comp
   return { ...plan, changed: await version.heldDuring(changedRanges(inputs, reader)) };
 }
 
-/** Divides all keys at the files of the oldest input, and returns the parts that must get entries of a newer input. */
+/** Splits the key space at the file boundaries of the oldest input, and returns the parts in which a newer input has entries. */
 async function changedRanges(inputs: readonly Run[], reader: DiskReader): Promise<KeyRange[]> {
   const [newer, { files }] = [inputs.slice(0, -1), inputs.at(-1) as Run];
   const changed: KeyRange[] = [];

@@ -66,7 +66,7 @@ async function replaceDeletedBounds(pass: ErasurePass): Promise<void> {
     const next = fragmentsOf(store).find(({ deletedBounds }) => deletedBounds.some((bound) => known.has(bound)));
     const empty = oldestFiles(store).filter(isEmpty);
     if (next === undefined && empty.length === 0) return undefined;
-    // A window may only grow over keys that no half-merged newer run has.
+    // Finish an interrupted merge first: a fragment's window must not grow over keys that a half-merged newer run still has.
     const interrupted = planOf(runs, runs.length - 1, runs.length, 'manual');
     if (interrupted.inputs.length > 1) return interrupted;
     if (next !== undefined) return { ...rewriteOf(runs, [next.file.description], 'manual'), window: next.window };

@@ -9,7 +9,7 @@ export type Flow = readonly number[];
 
 export class FairQueue<Item> {
   size = 0;
-  /** The branches that have items, in the order of their turns. `undefined` has the items whose flow ends here. */
+  /** The branches that have items, in the order of their turns. The key `undefined` holds the items whose flow ends at this level. */
   readonly #branches: Map<number | undefined, FairQueue<Item> | Fifo<Item>> = new Map();
 
   /** @param depth how many numbers of the flow lead to this queue */
@@ -21,7 +21,7 @@ export class FairQueue<Item> {
     this.size++;
   }
 
-  /** The queue must not be empty. */
+  /** Removes and returns the next item. The queue must not be empty. */
   shift(): Item {
     const branches = this.#branches;
     const key = branches.keys().next().value;

@@ -53,7 +53,7 @@ describe('pacer', () => {
     }
   });
 
-  it('compensates for pauses that end late', async () => {
+  it('compensates for pauses that last longer than requested', async () => {
     const took = await duration(new VirtualClock(4), 1000, 1);
     expect(took).toBeGreaterThan(NOMINAL_MS - 10.001);
     expect(took).toBeLessThan(NOMINAL_MS + 5);

@@ -9,7 +9,7 @@ import type { StorageFile } from '../ports/file-system.ts';
 /** Call it with the bytes processed since the last call. It resolves when the work may continue. */
 export type Pace = (bytes: number) => Promise<void>;
 
-/** Shorter pauses are deferred until they add up. */
+/** Pauses shorter than this are deferred until they add up to it. */
 const MIN_PAUSE_MS = 10;
 
 /** Slow work earns at most this much credit, so that catching up causes no burst. */

@@ -8,7 +8,7 @@ import type { StorageFile } from '../ports/file-system.ts';
 import { type DiskReader, unqueued } from './read-queue.ts';
 
 const MAX_BYTES = 512 * 1024;
-/** Up to this size, a read from the page cache ends before another thread would start it. */
+/** Up to this size, a synchronous read from the page cache is faster than handing the read to another thread. */
 const MAX_QUICK_BYTES = 64 * 1024;
 const NO_BYTES: Uint8Array = new Uint8Array(0);
 
@@ -50,7 +50,7 @@ export class ReadAhead {
   /** Returns a view that stays valid unless memory is reused. It is short only at the end of the bounds or the file. */
   async read(position: number, length: number, reader: DiskReader = unqueued): Promise<Uint8Array> {
     if (!this.#holds(position, length)) {
-      // The first read always waits for another thread, so that messages of this turn of the event loop can leave.
+      // The first read always runs on another thread, so that the messages of this turn of the event loop can be sent meanwhile.
       const isFirst = this.#window.length === 0;
       const bytes = this.#move(position, length);
       const isQuick = !isFirst && bytes <= MAX_QUICK_BYTES && this.#file.isQuick?.() === true;
@@ -87,7 +87,7 @@ export class ReadAhead {
     return Math.max(0, (this.#reverse ? last : Math.min(position + wanted, this.#end)) - this.#start);
   }
 
-  /** Returns `undefined` to let the file allocate. */
+  /** Returns the buffer for a read, or `undefined` to let the file allocate one. */
   #memoryFor(bytes: number): Uint8Array | undefined {
     if (!this.#reusesMemory || bytes !== this.#maxBytes) return undefined;
     return (this.#memory ??= new Uint8Array(bytes));

@@ -12,8 +12,8 @@ export interface ReadOptions {
   /** If true, the read yields to foreground reads. Default false. */
   readonly background?: boolean | undefined;
   /**
-   * The time on the engine's monotonic clock after which the result is useless. The read fails with `READ_DROPPED` if
-   * it has not started by then, or if its flow has its share of a full queue. Default: no deadline.
+   * The time on the engine's monotonic clock after which the result is useless. The read fails with `READ_DROPPED` if it has not started by
+   * then, or if the queue is full and the read's flow has used up its share. Default: no deadline.
    */
   readonly deadlineMs?: number | undefined;
   /**
@@ -41,8 +41,8 @@ export type ReadFrom = 'disk' | DiskReader;
 export const unqueued: DiskReader = { read: (file, position, length, memory) => file.read(position, length, memory) };
 
 /**
- * Bounds the memory of requests that arrive faster than the disk serves them. A flow that has less than its share of
- * these places may still queue, so that other flows cannot lock it out.
+ * Limits the waiting reads, and so the memory of requests that arrive faster than the disk serves them. A flow that has less than its share
+ * of this limit may still queue, so that other flows cannot lock it out.
  */
 const MAX_WAITING = 4096;
 /** Background work gets at most this share of the reads in flight. */
@@ -61,7 +61,7 @@ class Lane extends FairQueue<QueuedRead> {
 }
 
 export class ReadQueue {
-  /** Counters for the statistics, under the same names. */
+  /** Counters that the engine's statistics report under the same names. */
   readonly counts: { diskReads: number; diskReadMs: number; droppedReads: number } = {
     diskReads: 0,
     diskReadMs: 0,
@@ -69,7 +69,7 @@ export class ReadQueue {
   };
   /** Counts the asynchronous lookups and iterators that are not background work, even if they need no disk read. */
   foregroundCalls = 0;
-  /** Counts the disk reads of these calls. */
+  /** Counts the disk reads of the calls in `foregroundCalls`. */
   foregroundReads = 0;
   readonly running: RunningReads = new RunningReads();
   readonly #limit: number;
@@ -107,7 +107,7 @@ export class ReadQueue {
       return Promise.reject(this.#dropped(`${MAX_WAITING} reads wait for the disk already`));
     }
     return new Promise((resolve, reject) => {
-      // A read that begins at once needs no place in the tree of flows.
+      // A read that starts at once does not wait for a turn, so its flow is ignored.
       const flow = this.inFlight < this.#limit ? undefined : options?.flow;
       lane.push({ begin, deadlineMs, resolve, reject }, flow);
       this.#beginWaiting();
@@ -171,9 +171,9 @@ class QueuedReader implements DiskReader {
     const { running } = this.#queue;
     const alone = (): Promise<Uint8Array> =>
       this.#queue.enqueue(() => running.read(file, position, length, memory), this.#options);
-    // Background work is paced, and must not wait for a request's read that is stuck.
+    // A background read never joins a running read: background work is paced, and must not wait for a request's read that is stuck.
     if (this.#options?.background === true) return alone();
-    // One failed read of the disk must fail only one lookup.
+    // If the shared read fails, read again alone, so that one failed disk read fails only one lookup.
     return running.join(file, position, length, memory)?.catch(alone) ?? alone();
   }
 }

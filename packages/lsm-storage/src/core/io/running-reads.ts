@@ -20,7 +20,7 @@ interface RunningRead {
 }
 
 export class RunningReads {
-  /** The read queue keeps this list short. */
+  /** The reads in flight. A linear search is enough, because the read queue limits their number. */
   readonly #reads: RunningRead[] = [];
 
   /**

@@ -43,7 +43,7 @@ export class MergeInput {
     return bytes;
   }
 
-  /** There must be a current entry. */
+  /** Moves to the next entry. There must be a current entry. */
   advance(): void {
     const scanner = this.#scanners[0] as RunScanner;
     scanner.advance();

@@ -15,7 +15,7 @@ import type { JobPorts } from './flush.ts';
 import { mergeRuns } from './merge-runs.ts';
 
 interface Content {
-  /** `undefined`: a plain tombstone. */
+  /** The value of each key. `undefined` stands for a plain tombstone. */
   readonly entries: Readonly<Record<string, string | undefined>>;
   readonly ranges?: readonly (readonly [from: string, to: string | undefined])[];
 }

@@ -20,7 +20,7 @@ import { ValueFile } from '../value-file/value-file.ts';
 import type { JobPorts } from './flush.ts';
 import { MergeInput, readingOf } from './merge-input.ts';
 
-/** Throws `CLOSED` once it is cancelled. A failed job leaves no file. */
+/** Merges the inputs of a compaction job. Throws `CLOSED` once the job is cancelled. A failed job leaves no file. */
 export async function mergeRuns(job: CompactionJob, ports: JobPorts): Promise<JobResult> {
   const merge = new RunMerge(job, ports);
   try {
@@ -39,21 +39,21 @@ const PACE_BYTES = 256 * 1024;
 
 interface RelocatedFile {
   readonly file: ValueFile;
-  /** `undefined` for a damaged file, in which a larger read could meet an unreadable sector. */
+  /** The read-ahead buffer. It is `undefined` for a damaged file, in which a larger read could hit an unreadable sector. */
   readonly window: ReadAhead | undefined;
 }
 
 class RunMerge {
   readonly #job: CompactionJob;
   readonly #ports: JobPorts;
-  /** Newest first. */
+  /** The input runs, newest first. */
   readonly #inputs: MergeInput[] = [];
   readonly #scanners: RunScanner[] = [];
   readonly #written: AddedRun[] = [];
   readonly #relocated: Map<number, RelocatedFile> = new Map();
   /** The lost key ranges. Range tombstones replace their entries. */
   readonly #lost: readonly KeyRange[];
-  /** The entries under these ranges are lost, or deleted by a run that is no input. */
+  /** The entries in these ranges are dropped: they are lost, or deleted by a run outside this merge. */
   readonly #dropped: readonly KeyRange[];
   /** The range tombstones of the output. */
   #ranges: readonly KeyRange[] = [];
@@ -118,7 +118,7 @@ class RunMerge {
       from = await this.#writeFile(filePlan, { from, to }, maxBytes);
     }
     if (to !== undefined) {
-      // The part beyond the window gets no newer entry, so it keeps its sequences.
+      // No newer entry is merged into the part beyond the window, so that part keeps its sequence range.
       const { lastSequence } = inputs.at(-1) as RunDescription;
       await this.#writeFile({ ...plan, ...numbers.shift(), lastSequence }, { from: to, to: step?.restEnd }, Infinity);
     }
@@ -164,7 +164,7 @@ class RunMerge {
       const isDropped = this.#isDropped(entry.key, first);
       if (isDropped) this.#droppedValueBytes += separatedBytes(entry);
       const kept = isDropped ? undefined : disposed(entry, this.#job.disposal);
-      // Most entries need no `await`, which would cost as much as the rest of their work.
+      // Await only a relocation, because an `await` would cost as much as all other work for an entry.
       const relocating = kept && this.#write(writer, kept);
       if (relocating !== undefined) await relocating;
       if (this.#advancePast(entry.key, first)) await this.#supply();

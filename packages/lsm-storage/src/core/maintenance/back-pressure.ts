@@ -21,7 +21,7 @@ const WAITING_MEMTABLES = 2;
 const PAUSE_PER_RUN_MS = 1;
 /** During one pass of garbage collection, writes may add this share of what a full pass relocates. */
 const WRITES_PER_PASS = 1 / 4;
-/** Writes may lead the collection by one memtable, or by this many bytes if that is more. */
+/** Writes may run ahead of garbage collection by one memtable, or by this many bytes if that is more. */
 const MIN_LEAD_BYTES = 2 * 1024 * 1024;
 /** Beyond that lead, this many bytes add one millisecond to the pause of each group. */
 const BYTES_PER_PAUSE_MS = 256 * 1024;
@@ -37,12 +37,12 @@ export interface BackPressureDependencies
 interface Collection {
   readonly plan: CompactionPlan;
   readonly loggedBytes: number;
-  /** The bytes that may be written until it ends. */
+  /** The bytes that may be written until the pass ends. */
   readonly allowance: number;
 }
 
 export class BackPressure {
-  /** Counters for the statistics, under the same names. */
+  /** Counters that the engine's statistics report under the same names. */
   readonly counts: { slowdowns: number; stops: number; stalledMs: number } = { slowdowns: 0, stops: 0, stalledMs: 0 };
   readonly #use: BackPressureDependencies;
   readonly #options: ResolvedOptions;
@@ -82,13 +82,13 @@ export class BackPressure {
     return this.#use.store.current.runs.length >= this.#options.slowdownRuns || this.#bytesAheadOfCollection() > 0;
   }
 
-  /** Milliseconds, or at most 0 if the writes are within their lead. */
+  /** Returns the pause in milliseconds that lets garbage collection catch up. It is at most 0 unless writes are too far ahead. */
   #pauseForCollection(): number {
     const excess = this.#bytesAheadOfCollection() - Math.max(MIN_LEAD_BYTES, this.#options.memtableBytes);
     return Math.min(MAX_COLLECTION_PAUSE_MS, Math.floor(excess / BYTES_PER_PAUSE_MS));
   }
 
-  /** Idle work never delays writes, so it does not count. */
+  /** Returns the bytes by which writes are ahead of the running garbage collection. Returns 0 for idle work, which never delays writes. */
   #bytesAheadOfCollection(): number {
     const { compactor, log, store } = this.#use;
     const { plan, shareDone } = compactor.runner;
@@ -123,7 +123,7 @@ export class BackPressure {
     return this.#waitingBefore(memtable) > WAITING_MEMTABLES || this.#tooManyRuns();
   }
 
-  /** Counts only older memtables, because the group's own cannot be flushed before the group is logged. */
+  /** Counts the memtables older than this one. A group's own memtable does not count: it cannot be flushed before the group is logged. */
   #waitingBefore(memtable: Memtable): number {
     const { memtables } = this.#use.store.current;
     return memtables.length - 1 - memtables.indexOf(memtable);
@@ -140,7 +140,8 @@ export class BackPressure {
       const shortage = this.#use.flusher.diskFull;
       if (shortage !== undefined) {
         if (makesRoom) return;
-        // Retry only for file descriptors, which fail fast. On a full disk each attempt writes much in vain.
+        // Retry only after a shortage of file descriptors, because that attempt fails fast. On a full disk each attempt writes much in
+        // vain.
         if (tried || isDiskFull(shortage)) throw shortage;
         tried = true;
         this.#use.flusher.retry();

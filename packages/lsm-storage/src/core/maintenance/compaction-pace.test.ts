@@ -78,7 +78,7 @@ describe('the pace of compactions', () => {
     let mib = 0;
     for (let i = 0; i < 1000 / TICK_MS; i++) mib += await tick(() => manyReads(engine));
     expect(mib).toBeGreaterThan(0.7);
-    // The last 256 KiB of each step are not paced, and the steps of so small a store are short.
+    // The last 256 KiB of each step are not paced. That is a large share here, because a small store has short steps.
     expect(mib).toBeLessThan(3);
     expect(engine.stats().compactionUnderWay).toBeDefined();
     const background = () => engine.get(key(1), undefined, { background: true });

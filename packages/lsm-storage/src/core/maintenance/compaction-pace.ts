@@ -12,15 +12,12 @@ import type { StoragePorts } from '../ports/storage-ports.ts';
 import type { Store } from '../store/store.ts';
 import type { DiskBudget } from './disk-budget.ts';
 
-/** The load is measured over this time. After so long without a request, compactions run at full speed. */
+/** The load is measured over this interval. After a whole interval without a request, compactions run at full speed. */
 const WINDOW_MS = 250;
-/** The rate without writes is at least this, and enough for the size of the store in `MAX_SECONDS_PER_STORE`. */
+/** Even without writes, compactions get at least this rate, and enough to process the whole store in `MAX_SECONDS_PER_STORE`. */
 const MIN_BYTES_PER_SECOND = 1024 * 1024;
 const MAX_SECONDS_PER_STORE = 4 * 60 * 60;
-/**
- * A few requests lower the rate only a little: `HALVING_REQUESTS_PER_SECOND` halve it, and it falls in inverse
- * proportion.
- */
+/** The rate under almost no load. `HALVING_REQUESTS_PER_SECOND` requests halve it, and more requests lower it in inverse proportion. */
 const QUIET_BYTES_PER_SECOND = 64 * 1024 * 1024;
 const HALVING_REQUESTS_PER_SECOND = 10;
 /** The logged bytes that count as one request. The log holds compressed values. */
@@ -65,7 +62,7 @@ export class CompactionPace {
   /** Returns the present limit for reads and writes together, or `Infinity`. */
   bytesPerSecond(): number {
     const sample = this.#takeSample();
-    // A clock without `monotonicMs` may be set back.
+    // The difference may be negative, because a clock without `monotonicMs` may be set back.
     if (Math.abs(sample.atMs - this.#sample.atMs) >= WINDOW_MS) {
       this.#bytesPerSecond = this.#rateBetween(this.#sample, sample);
       this.#sample = sample;

@@ -24,7 +24,7 @@ import { DamagedRuns } from './damaged-runs.ts';
 import { Estimates } from './estimates.ts';
 import { type PlanControl, PlanRunner, type PlanRunnerDependencies } from './plan-runner.ts';
 
-/** A store that is never idle frees the space of range deletions this often. */
+/** A store that is never idle still frees the space of range deletions at this interval. */
 const OVERDUE_MS = 30_000;
 
 /** `idle`: no flush for some seconds. `quiet`: also almost no writes. */
@@ -41,11 +41,11 @@ export interface CompactorDependencies extends PlanRunnerDependencies {
 export interface Guest extends Pick<PlanControl, 'cancelled' | 'progressed'> {
   /** While this is true, no compaction is paced. */
   isHurried(): boolean;
-  /** The rate limit of the guest's plan while no other work waits. */
+  /** Returns the rate limit for this caller's plan. The limit applies only while no other work waits. */
   bytesPerSecond(): number;
-  /** Waits for other compactions. It throws to give up the turn. */
+  /** Waits for `work`, which belongs to other compactions. Throws if the caller no longer wants its turn. */
   until(work: Promise<unknown>): Promise<void>;
-  /** Throws to end the plan. */
+  /** Called between the steps of the plan. It may throw to end the plan. */
   betweenSteps(): void;
 }
 
@@ -54,22 +54,22 @@ export class Compactor {
   readonly estimates: Estimates;
   readonly #use: CompactorDependencies;
   readonly #options: ResolvedOptions;
-  /** Never rejects: errors go to `#failure`. */
+  /** The running compaction work. This promise never rejects: errors go to `#failure`. */
   #running: Promise<void> | undefined;
   #failure: Error | undefined;
   #stopped = false;
-  /** The calls that wait for compactions. */
+  /** The number of calls that wait for compactions. */
   #waiting = 0;
-  /** The calls of `exclusively` and `inTurn` that wait for their turn. */
+  /** The number of calls of `exclusively` and `inTurn` that wait for their turn. */
   #waitingForTurn = 0;
   #guest: Guest | undefined;
   /** Limits the disk space of compactions after a larger one ran out of space. */
   #maxBytes = Infinity;
-  /** Limits the plans of idle work after a larger one had to give way, until the store is quiet. */
+  /** Limits the size of idle plans after a larger plan was cancelled for slowing writes down. It is reset when the store is quiet. */
   #maxIdleBytes = Infinity;
   /** True if the running idle work is cancelled, because it would slow writes down. */
   #isGivingWay = false;
-  /** The monotonic time at which even an idle store last had no garbage of range deletions to collect. */
+  /** The monotonic time of the last check that used the thresholds of an idle store and found nothing to compact. */
   #reclaimedAt: number;
   readonly #expiry: Expiry;
   readonly #damaged: DamagedRuns;
@@ -99,8 +99,8 @@ export class Compactor {
   }
 
   /**
-   * The number of runs that compactions can reduce. Writes must wait for no others, because the remedy of a failure may
-   * be a write: a deletion on a full disk, or a replica's record of the keys that it is about to cut out.
+   * The number of runs that compactions can merge. Writes must not wait for other runs, because the remedy of a failure may be a write: a
+   * deletion on a full disk, or a replica's record of the keys that it is about to cut out.
    */
   get mergeableRuns(): number {
     const { runs } = this.#use.store.current;
@@ -197,7 +197,7 @@ export class Compactor {
       }
       if (this.#stopped) throw closed();
       const work = planned().then((plan) => plan && this.#run(plan, guest));
-      // The owner of the store learns of damage from the failure.
+      // Damage is stored as the compactor's failure, so that the owner of the store learns of it.
       const noteDamage = (error: unknown): void => {
         if (error instanceof CorruptionError) this.#failure = error;
       };
@@ -264,7 +264,7 @@ export class Compactor {
     return plan && fitted({ ...plan, oldest: plan.inputs.at(-1) === runs.at(-1)?.number }, runs, this.#limits());
   }
 
-  /** Without this merge, runs would pile up behind a damaged one, and each lookup would have to search all of them. */
+  /** Plans a tier merge of the runs that are newer than a damaged run. Otherwise they would pile up, and slow each lookup down. */
   #planBesideDamage(): CompactionPlan | undefined {
     const { upToSequence } = this.#damaged;
     return upToSequence < 0 ? undefined : this.#planTier(upToSequence);
@@ -275,14 +275,14 @@ export class Compactor {
     return { freeBytes: usableBytes, maxBytes: this.#maxBytes, fragmentBytes };
   }
 
-  /** Tier merges come first: they need no estimate, and replace the runs that it would read. */
+  /** Tier merges come before an update of the estimates: they need no estimate, and replace the runs that the update would read. */
   #isEstimateDue(): boolean {
     return this.estimates.areStale && !this.#isTierDue();
   }
 
   async #estimate(): Promise<void> {
     await this.estimates.update(() => this.#stopped || this.#delaysWrites());
-    // The store may have become idle meanwhile, and have work now.
+    // The store may have become idle during the update, so idle work may be due now.
     if (!this.#stopped) this.#use.done();
   }
 
@@ -296,8 +296,8 @@ export class Compactor {
   }
 
   /**
-   * These files are normally removed when their runs are rewritten. A rewrite needs space, so they are removed first if
-   * space is short.
+   * Returns the fully deleted value files to remove at once. They normally go when their runs are rewritten, but a rewrite needs space, so
+   * they are removed first if space is short.
    */
   #deletedValueFiles(): readonly number[] {
     const { budget } = this.#use;
@@ -363,7 +363,7 @@ export class Compactor {
     }
   }
 
-  /** Ignores damage, and leaves it to readers and compactions to report. */
+  /** Plans to rewrite a run with many expired entries. Ignores damage, which readers and compactions report. */
   async #planExpired(): Promise<CompactionPlan | undefined> {
     const { store, clock, reader, budget } = this.#use;
     if (this.expiresAt > clock.now()) return undefined;
@@ -389,13 +389,13 @@ export class Compactor {
     if (this.#stopped || !isDiskFull(this.#failure)) return false;
     const { fragmentBytes } = this.#use.budget;
     const neededBytes = spaceNeeded(plan, runs, fragmentBytes);
-    // The estimate for a plan in steps is generous, so the reserve is worth a try if it has space for any one file.
+    // The space estimate for a plan with several steps is too high, so try the reserve if it can hold the largest input file.
     const bytes = fragmentBytes < Infinity ? largestBytesOf(inputFilesOf(plan, runs)) : neededBytes;
     if (!(await this.#use.findRoom(bytes))) this.#maxBytes = neededBytes / 2;
     return true;
   }
 
-  /** Returns false if compacting should stop because of a failure. */
+  /** Removes the files that range tombstones have deleted entirely. Returns false if compacting should stop because of a failure. */
   async #dropDeleted(): Promise<boolean> {
     if (!this.#hasDeletedFiles()) return true;
     try {
@@ -408,7 +408,7 @@ export class Compactor {
     }
   }
 
-  /** Tries again after a full disk if space can be freed. Returns false on failure. */
+  /** Runs a plan, and retries it after a full disk if space can be freed. Returns false on failure. */
   async #attemptWithRoom(planned: () => CompactionPlan): Promise<boolean> {
     const plan = planned();
     const runs = this.#use.store.runs;
@@ -419,7 +419,7 @@ export class Compactor {
     return (await this.#use.findRoom(largestBytesOf(files))) && this.#attemptWithRoom(planned);
   }
 
-  /** Returns false on failure. Idle work that gave way does not count as a failure. */
+  /** Runs a plan, and returns false on failure. Idle work that was cancelled for slowing writes down does not count as a failure. */
   async #attempt(plan: CompactionPlan, isBesideDamage = false): Promise<boolean> {
     const { store, done } = this.#use;
     const bytes = outputBytes(plan, store.runs);
@@ -427,7 +427,7 @@ export class Compactor {
     try {
       const isComplete = await this.#run(plan);
       if (isComplete && plan.oldest && plan.files === undefined) this.#noteHeldTombstones(oldestSequence);
-      // The damage is still there, and callers learn of it from the failure.
+      // A merge of newer runs does not remove the damage, so the CorruptionError stays for callers to see.
       if (!isBesideDamage || !(this.#failure instanceof CorruptionError)) this.#failure = undefined;
       done();
       return true;
@@ -441,7 +441,7 @@ export class Compactor {
     }
   }
 
-  /** Merges the tiers of newer runs between the steps of the plan, so that a long plan does not hold up flushes. */
+  /** Runs a plan. Between its steps, the tiers of newer runs are merged, so that a long plan does not hold up flushes. */
   #run(plan: CompactionPlan, guest?: Guest): Promise<boolean> {
     const inputs = this.#use.store.runs.filter(({ number }) => plan.inputs.includes(number));
     const lastSequence = Math.max(...inputs.map((run) => run.lastSequence));

@@ -12,7 +12,7 @@ const OPTIONS = { scaling: -1, slowdownRuns: 4, stopRuns: 4 };
 /** Runs jobs on the calling thread. Compactions can be held at their start, or made to fail. */
 class SteeredJobs implements Jobs {
   isHolding = false;
-  /** The number of compactions that still fail on a full disk. */
+  /** The number of upcoming compactions that will fail with a full disk. */
   fullFor = 0;
 
   readonly run: Jobs['run'] = async (job, control, here) => {
@@ -48,7 +48,7 @@ async function openStore() {
 
 const settle = (store: StorageEngine): Promise<unknown> => store.settled().catch(() => undefined);
 
-/** More runs than `stopRuns`, all corrupted while a write waits for their compaction. */
+/** Opens a store with more runs than `stopRuns`. All runs are corrupted while a write waits for their compaction. */
 async function stoppedStore() {
   const opened = await openStore();
   const { store, jobs, addRun, corruptRuns } = opened;

@@ -13,7 +13,7 @@ export interface DiskBudgetDependencies
   readonly memtableBytes: number;
 }
 
-/** Readers may keep obsolete files of this share of the usable space before optional work waits for them. */
+/** If readers hold obsolete files of more than this share of the usable space, optional work waits for the readers. */
 const MAX_HELD_SHARE = 1 / 4;
 
 /**
@@ -32,7 +32,7 @@ export class DiskBudget {
     this.#use = dependencies;
   }
 
-  /** The free space, or the reserve if that is larger: a compaction that fills the disk releases it. */
+  /** The free space, or the size of the reserve if that is larger, because a compaction that fills the disk releases the reserve. */
   get usableBytes(): number {
     return Math.max(this.#freeBytes(), this.#use.reserve.bytes);
   }
@@ -58,7 +58,7 @@ export class DiskBudget {
     return workingBytesOf(this.#use.store, this.#use.memtableBytes);
   }
 
-  /** `Infinity` while the store must stay readable for earlier releases. */
+  /** The size limit of a fragment. It is `Infinity` while the store must stay readable for earlier releases. */
   get fragmentBytes(): number {
     const { store, mayWriteFragments, memtableBytes } = this.#use;
     const isAllowed =
@@ -87,7 +87,7 @@ export class DiskBudget {
     return highest;
   }
 
-  /** Call it when a checkpoint begins, because it may take the name of a deleted one. */
+  /** Clears the cache of checkpoints. Call it when a checkpoint begins, because the new checkpoint may reuse the name of a deleted one. */
   forgetCheckpoints(): void {
     this.#checkpoints = new Map();
   }
@@ -96,7 +96,7 @@ export class DiskBudget {
     try {
       return this.#use.freeBytes?.() ?? Infinity;
     } catch {
-      // The next write reports a disk that is broken.
+      // The error can be ignored here, because the next write reports a broken disk.
       return Infinity;
     }
   }

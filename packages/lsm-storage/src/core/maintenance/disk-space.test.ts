@@ -110,7 +110,7 @@ function valueBytesOf(engine: StorageEngine): number {
   return [...engine.scan()].reduce((sum, { value }) => sum + (value?.length ?? 0), 0);
 }
 
-/** Each has about 8.4 MB, of which the dropped keyspace has 1.2 MB. */
+/** Each mix of value sizes makes a store of about 8.4 MB, of which the dropped keyspace takes 1.2 MB. */
 const MIXES: [name: string, keys: number, sizeOf: (n: number) => number][] = [
   ['large values', 840, () => 10_000],
   ['small values', 2800, () => 3000],

@@ -29,13 +29,13 @@ export class DroppedValues {
     return this.#bytes;
   }
 
-  /** Call it before the edit that removes the entries of these values. Never fails. */
+  /** Counts new garbage. Call it before the manifest edit that removes the entries of these values. Never fails. */
   async add(bytes: number): Promise<void> {
     this.#bytes += bytes;
     await this.#updateMarker();
   }
 
-  /** Call it after a compaction, with the bytes by which the value files have shrunk. Never fails. */
+  /** Reduces the count after a compaction, by the bytes by which the value files have shrunk. Never fails. */
   async subtract(freedBytes: number): Promise<void> {
     if (this.#bytes > 0) this.#bytes = Math.min(this.#store.values.garbageBytes, Math.max(0, this.#bytes - freedBytes));
     await this.#updateMarker();

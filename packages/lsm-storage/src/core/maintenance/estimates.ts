@@ -17,17 +17,17 @@ interface UnderRanges {
   readonly runs: readonly Run[];
   isMeasured: boolean;
   wholeFiles?: readonly SortedRun[];
-  /** `undefined` again when another file has been measured. */
+  /** The cached totals. They are reset to `undefined` whenever another file has been measured. */
   sums?: DeletedSums | undefined;
 }
 
 interface DeletedSums {
-  /** By the number of the run file. */
+  /** The deleted part of each run file, by file number. */
   readonly parts: ReadonlyMap<number, DeletedPart>;
   /** All deleted bytes, for each run. */
   readonly bytesByRun: readonly number[];
   readonly valueBytes: number;
-  /** Computed only when disk space is short. */
+  /** The numbers of the value files that are deleted entirely. They are computed only when disk space is short. */
   wholeValueFiles?: readonly number[];
 }
 
@@ -89,7 +89,7 @@ export class Estimates {
     return sums.wholeValueFiles.filter((file) => usage.descriptionOf(file) !== undefined);
   }
 
-  /** Never fails. A flush may change the runs meanwhile, and leave the estimates stale again. */
+  /** Updates the estimates, and never fails. A flush may change the runs meanwhile, and leave the estimates stale again. */
   async update(cancelled: () => boolean): Promise<void> {
     const version = this.#store.current;
     await version.heldDuring(this.#update(version.runs, this.#underRanges(), cancelled));

@@ -34,7 +34,7 @@ export interface FlusherDependencies {
 const RETRY_MS = 500;
 
 export class Flusher {
-  /** Counters for the statistics, under the same names. */
+  /** Counters that the engine's statistics report under the same names. */
   readonly counts: { flushes: number; flushedBytes: number } = { flushes: 0, flushedBytes: 0 };
   readonly #use: FlusherDependencies;
   #running: Promise<void> | undefined;
@@ -50,9 +50,9 @@ export class Flusher {
   #stopped = false;
   /** The last segment that was created to replace the newest one, or 0. */
   #newestSegment = 0;
-  /** See {@link Flusher.whenFlushed}. */
+  /** The memtable and the callback of the last call of {@link Flusher.whenFlushed}. */
   #watched: { readonly memtable: Memtable; readonly flushed: () => void } | undefined;
-  /** See {@link Flusher.retireLogWith}. Has the number of the newest segment at that call. */
+  /** Maps each memtable passed to {@link Flusher.retireLogWith} to the number of the newest segment at the time of that call. */
   readonly #retiring: WeakMap<Memtable, number> = new WeakMap();
 
   constructor(dependencies: FlusherDependencies) {
@@ -73,7 +73,7 @@ export class Flusher {
     return this.#running !== undefined;
   }
 
-  /** The flush that is writing its files now. It rejects if that fails, and never includes the wait for space. */
+  /** The promise of the flush that is writing its files now. It rejects if the flush fails, and never includes the wait for space. */
   get attempt(): Promise<void> | undefined {
     return this.#attempt;
   }
@@ -176,7 +176,7 @@ export class Flusher {
       this.#together = !together;
       await this.#waitForSpace(error);
     } else if (together && isDamage(error)) {
-      // Flush them one by one, to find which must be written from memory.
+      // Flush the memtables one by one, to find the one that must be written from memory.
       this.#together = false;
     } else {
       this.#fail(error);
@@ -186,7 +186,7 @@ export class Flusher {
   /** `isSecond` marks the retry after a run that could not be read back. */
   async #flush(memtables: readonly Memtable[], isSecond = false): Promise<void> {
     const { store, log, jobs } = this.#use;
-    // Without later writes, the flushed segment is the newest, which is never removed. If it is large, start another.
+    // Without later writes, the flushed segment is the newest, which is never removed. So start a new segment if the log is large.
     const isLast = store.current.active.size === 0;
     const isRetiring = memtables.some((memtable) => this.#retiring.has(memtable));
     if (isRetiring || (isLast && log.bytes >= this.#use.spareLogBytes)) await this.#replaceNewest(memtables);
@@ -199,7 +199,7 @@ export class Flusher {
       await store.flushed(memtables, added, { flushedSequence, oldestSegment });
     } catch (error) {
       if (isSecond || store.isBroken || isShortage(error)) throw error;
-      // That run was removed and nothing else changed. Retry once: a second unreadable run means a failing disk.
+      // The new run was unreadable and has been removed; nothing else changed. Retry once: a second unreadable run means a failing disk.
       return this.#flush(memtables, true);
     }
     if (this.#watched !== undefined && memtables.includes(this.#watched.memtable)) {

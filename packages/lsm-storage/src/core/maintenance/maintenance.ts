@@ -31,7 +31,7 @@ const FLUSH_OVERHEAD_BYTES = 1024 * 1024;
 export interface MaintenanceDependencies extends Omit<StoragePorts, 'manifest'> {
   readonly store: Store;
   readonly log: CommitLog;
-  /** True if the last opening left garbage of range deletions. */
+  /** True if value files still held garbage of range deletions when the store was last closed. */
   readonly hasDroppedValues: boolean;
   /** Reads the samples for planning compactions. */
   readonly reader: DiskReader;
@@ -122,13 +122,11 @@ export class Maintenance {
   /** Called when all entries after this sequence were refused. */
   refused(sequence: number): void {
     this.#use.store.forget(sequence);
-    // An immutable memtable that held them may be ready to flush now.
+    // An immutable memtable that held the refused entries may be ready to flush now.
     this.flusher.keepUp();
   }
 
-  /**
-   * Throws `DISK_FULL` while the reserve is released, unless the write makes room: the space is meant for such writes.
-   */
+  /** Throws `DISK_FULL` while the reserve is released, unless the write frees space: the released space is meant for such writes. */
   assertRoom(makesRoom: boolean): void {
     if (makesRoom || !this.reserve.isReleased) return;
     throw new StorageError('DISK_FULL', 'the disk is full: free some space; until then only deletions are accepted');
@@ -140,7 +138,7 @@ export class Maintenance {
     if (this.#use.store.current.active.size > 0) this.#use.store.addMemtable(nextSequence);
   }
 
-  /** Flushes all writes so far, and replaces all segments that exist now. A failed removal is left to the log. */
+  /** Flushes all writes so far, and replaces all segments that exist now. If a removal fails, the log retries it later. */
   async retireLog(): Promise<void> {
     const { store, commits } = this.#use;
     const { active } = store.current;
@@ -166,7 +164,7 @@ export class Maintenance {
     this.flusher.whenFlushed(newest, () => {
       if (isAbandoned) return;
       result = work();
-      // The flush may go on for a while before the result is returned.
+      // `result` is returned only after the flush, so a rejection before then must not count as unhandled.
       result.catch(() => undefined);
     });
     try {

@@ -32,7 +32,7 @@ export interface PlanControl {
   /** May run other plans, on runs that are newer than all inputs of this one. */
   betweenSteps(): Promise<void>;
   readonly isErasure?: boolean | undefined;
-  /** A further limit of the rate. */
+  /** An additional rate limit for this plan. */
   readonly bytesPerSecond?: (() => number) | undefined;
   readonly progressed?: ((progress: CompactionProgress) => void) | undefined;
 }
@@ -43,7 +43,7 @@ interface Pass {
   readonly control: PlanControl;
   readonly fragmentBytes: number;
   readonly bytesTotal: number;
-  /** Counts only the finished steps. */
+  /** The bytes that the finished steps have read. */
   bytesRead: number;
   freedValueBytes: number;
 }
@@ -52,9 +52,9 @@ interface Pass {
 const UNDIVIDED_FRAGMENTS = 2;
 
 export class PlanRunner {
-  /** Counters for the statistics, under the same names. */
+  /** Counters that the engine's statistics report under the same names. */
   readonly counts: { compactions: number; compactedBytes: number } = { compactions: 0, compactedBytes: 0 };
-  /** The fragments that came out far too large, because of one large entry or many range tombstones. */
+  /** The numbers of the fragments that were written far too large, because of one large entry or many range tombstones. */
   readonly indivisible: Set<number> = new Set();
   readonly #use: PlanRunnerDependencies;
   readonly #options: ResolvedOptions;
@@ -101,12 +101,12 @@ export class PlanRunner {
     return this.#listenerFailure;
   }
 
-  /** Resolves when a step has next changed the runs. */
+  /** Resolves the next time that a step changes the runs. */
   nextEdit(): Promise<void> {
     return (this.#nextEdit ??= new Promise((resolve) => (this.#edited = resolve)));
   }
 
-  /** Returns false if the plan ended early, to make way for a smaller one. After a failure, its finished steps stay. */
+  /** Runs a plan. Returns false if it ended early, to make way for a smaller plan. After a failure, the finished steps stay committed. */
   async run(plan: CompactionPlan, control: PlanControl): Promise<boolean> {
     const { store, budget, dropped } = this.#use;
     const bytesTotal = outputBytes(plan, store.runs);
@@ -126,7 +126,7 @@ export class PlanRunner {
         await this.#runStep(pass, step);
       }
       const oldest = store.runs.at(-1);
-      // Fragments that only store their windows must not keep an empty run alive.
+      // Drop the oldest run if it has no entries. Its fragments then only record their key ranges.
       if (plan.oldest && oldest?.entries === 0) await this.drop(filesOf(oldest), []);
       return true;
     } finally {
@@ -189,11 +189,11 @@ export class PlanRunner {
       this.#report({ ...progress, stage: 'failed' });
       throw error;
     }
-    // The next step may need the space.
+    // Wait until the replaced files are removed, because the next step may need their space.
     await store.removals();
   }
 
-  /** Returns the bytes by which the value files have shrunk. */
+  /** Replaces run files in the store. Returns the bytes by which the value files have shrunk. */
   async #replace(
     removed: readonly RunDescription[],
     added: readonly AddedRun[],
@@ -214,7 +214,7 @@ export class PlanRunner {
     return freedBytes - valueBytesOf(added);
   }
 
-  /** An exception from `onCompaction` must not fail the compaction. */
+  /** Reports progress to the listeners. An exception from `onCompaction` must not fail the compaction. */
   #report(progress: CompactionProgress): void {
     this.#underWay = progress.stage === 'begun' || progress.stage === 'running' ? progress : undefined;
     this.#pass?.control.progressed?.(progress);

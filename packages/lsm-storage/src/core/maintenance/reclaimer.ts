@@ -37,18 +37,20 @@ export interface ReclaimerDependencies {
 
 /** The reclaimer waits this long after the last deletion, so that one flush covers many. */
 const DELETIONS_MS = 1000;
-/** While deletions continue, it waits this many more times: ten seconds in all. */
+/** While deletions continue, the reclaimer repeats its wait at most this many times: ten seconds in all. */
 const MAX_DELAYS = 9;
 /** After this long without a flush, the store counts as idle and runs the deferred compactions. */
 const IDLE_MS = 5000;
 /** An idle store counts as quiet if it gets fewer bytes than this between two checks. */
 const QUIET_BYTES = 512 * 1024;
-/** Nothing tells the engine when another program fills the disk or deletes a checkpoint. */
+/**
+ * The free space is polled at this interval, because nothing tells the engine when another program fills the disk or deletes a checkpoint.
+ */
 const DISK_CHECK_MS = 10_000;
 /** The longest delay that a timer accepts. */
 const MAX_TIMER_MS = 2 ** 31 - 1;
 
-/** Deletions that free less do not trigger a flush. */
+/** Deletions that free fewer bytes than this do not trigger a flush. */
 const MIN_FREED_BYTES = 1024 * 1024;
 /**
  * While deletions continue, the data that they delete from runs must also reach this share of a full memtable. A queue
@@ -110,10 +112,11 @@ export class Reclaimer {
     const { clock } = this.#use;
     const dueAt = clock.now() + pause;
     void clock.pause(pause, true).then(() => {
-      // An earlier check has replaced this one.
+      // Return if a check with a shorter delay has replaced this check.
       if (this.#pause !== pause || this.#stopped) return;
       this.#pause = Infinity;
-      // After a freeze, further deletions may wait in the sockets. A flush now would slow the process down while it catches up.
+      // A late timer means that the process was frozen, so more deletions may wait in the sockets. Postpone the flush, which would slow the
+      // process down while it catches up.
       if (pause === DELETIONS_MS && clock.now() - dueAt > DELETIONS_MS) this.#deletedAt = clock.now();
       this.#check(pause);
     });
@@ -132,7 +135,7 @@ export class Reclaimer {
     const unsampled = this.#runsToSample(version, isDeleting);
     if (version.active.ranges.isEmpty && unsampled.length === 0) return this.#reclaim(pause, isDeleting, 0);
     const measure = async (): Promise<number> => {
-      // Readers and compactions report damage.
+      // Errors are ignored here, because readers and compactions report damage.
       for (const run of unsampled)
         await run.sampleByBytes(this.#use.reader, () => this.#stopped).catch(() => undefined);
       return version.active.ranges.isEmpty ? 0 : this.#measureRanges(version);
@@ -147,13 +150,13 @@ export class Reclaimer {
   #runsToSample({ active, runs }: StoreVersion, isDeleting: boolean): Run[] {
     const { compactor, budget } = this.#use;
     const shrinkingWrites = (budget.isShort ? active.size : active.deletions) - active.rangeCount;
-    // Each step of a compaction changes a run, and its end causes another check.
+    // Do not sample during a compaction: each of its steps changes a run, and its end causes another check.
     if (shrinkingWrites === 0 || compactor.runner.plan !== undefined) return [];
     const unsampled = runs.filter((run) => run.byteSample === undefined && isLarge(run));
     return unsampled.length === 0 || this.#freesMuch(active, 0, isDeleting) ? [] : unsampled;
   }
 
-  /** Returns the bytes that the active memtable's range deletions free in runs. Stops at enough for any flush. */
+  /** Returns the bytes that the active memtable's range deletions free in runs. Stops measuring once the total justifies a flush. */
   async #measureRanges({ active, runs }: StoreVersion): Promise<number> {
     const ranges = active.ranges.fragments();
     const parts = this.#deleted.get(active) ?? new DeletedParts();
@@ -205,7 +208,7 @@ export class Reclaimer {
     this.#sleptAt = now;
   }
 
-  /** True if a flush pays off, by the dead bytes in the log and the bytes that its deletions free in runs. */
+  /** True if a flush frees enough space. It counts the dead bytes in the log, and the bytes that the memtable's deletions free in runs. */
   #freesMuch(memtable: Memtable, rangeBytes: number, isDeleting: boolean): boolean {
     const now = this.#use.clock.now();
     const { isShort } = this.#use.budget;
@@ -214,14 +217,14 @@ export class Reclaimer {
     const { runs } = this.#use.store.current;
     let entries = 0;
     let stored = 0;
-    // While deletions continue, the memtable fills up, and that flush frees what was written and deleted in it.
+    // While deletions continue, ignore those of recently written keys: the normal flush of the full memtable frees their space.
     const deletions = memtable.deletions - (isDeleting ? memtable.recentKeyDeletions : 0);
     let freed = rangeBytes + (isDeleting || !mayBeDead ? 0 : memtable.deadShare(now) * memtable.bytes);
     for (const { description } of runs) {
       entries += description.entries;
       stored += description.bytes + referencedBytes(description);
     }
-    // The samples are too coarse for a few average entries, and the average says nothing about a few large ones.
+    // Use the larger of two estimates: the samples miss a few deleted entries of average size, and the average misses a few large entries.
     const averageBytes = entries === 0 ? 0 : Math.min(1, deletions / entries) * stored;
     freed += Math.max(averageBytes, shrunkBytes(memtable, runs));
     const minBytes = Math.max(MIN_FREED_BYTES, isDeleting ? BUSY_SHARE * this.#use.memtableBytes : 0);

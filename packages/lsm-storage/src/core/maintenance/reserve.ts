@@ -19,7 +19,7 @@ import type { FileSystem, StorageFile } from '../ports/file-system.ts';
 const MIB = 1024 * 1024;
 /** Smaller stores have no reserve, because a deletion could not free much. */
 const MIN_STORE_BYTES = 4 * MIB;
-/** Enough for a new log segment and the pages of a manifest edit. */
+/** The minimum size of the reserve: enough for a new log segment and the pages of a manifest edit. */
 const MIN_BYTES = MIB / 2;
 /**
  * The reserve takes this larger share of the store's size until it can hold a memtable. Without room for a flush, the log
@@ -61,7 +61,7 @@ export class Reserve {
     { memtableBytes, readOnly }: Pick<ResolvedOptions, 'memtableBytes' | 'readOnly'>,
     open: () => Promise<T>,
   ): Promise<{ readonly opened: T; readonly reserve: Reserve }> {
-    // An application may have a directory of this name. It stays as it is.
+    // The rename may fail if an application has a directory of the earlier name. That directory is left alone.
     if (!readOnly) await renameEarlier(fileSystem).catch(() => undefined);
     const bytes = (await fileSystem.exists(RESERVE_FILE)) ? await sizeOf(fileSystem, RESERVE_FILE) : 0;
     try {
@@ -81,7 +81,7 @@ export class Reserve {
     return this.#bytes;
   }
 
-  /** True from its release until it is refilled. Meanwhile only writes that make room are accepted. */
+  /** True from the release of the reserve until it is refilled. Meanwhile only writes that free space are accepted. */
   get isReleased(): boolean {
     return this.#missing > 0;
   }
@@ -135,7 +135,7 @@ export class Reserve {
     this.#bytes = bytes;
   }
 
-  /** Keeps partial growth, so that a disk that stays full is not filled and freed repeatedly. */
+  /** Grows the file. Partial growth is kept after a failure, so that a disk that stays full is not filled and freed repeatedly. */
   async #grow(bytes: number): Promise<void> {
     await this.#withFile(async (file) => {
       while (this.#bytes < bytes) {

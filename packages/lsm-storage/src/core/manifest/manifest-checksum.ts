@@ -49,7 +49,7 @@ export function checksumOfValueFile({ number, bytes, values, footerChecksum }: V
   return crc32(writer.view());
 }
 
-/** Takes the checksums of all live runs and of all value files. */
+/** Computes the checksum of the state row from the position and the checksums of all live runs and value files. */
 export function checksumOfState(position: ManifestPosition, runs: RowChecksums, valueFiles: RowChecksums): number {
   const writer = new ByteWriter();
   writer.u64(position.flushedSequence);

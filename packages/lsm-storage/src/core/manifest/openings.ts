@@ -17,8 +17,8 @@ export function identityOf(openings: readonly Opening[], segment: number): numbe
 }
 
 /**
- * Creates an opening that starts at `firstSegment`. Its identity differs from the previous one and its other
- * successors.
+ * Creates an opening that starts at `firstSegment`. Its identity differs from that of the previous opening, and of any other opening that
+ * followed the previous one.
  */
 export function nextOpening(openings: readonly Opening[], firstSegment: number, now: number): Opening {
   const writer = new ByteWriter();

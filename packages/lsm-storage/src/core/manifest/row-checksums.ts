@@ -16,7 +16,7 @@ export class RowChecksums {
     return this.#numbers.length;
   }
 
-  /** Valid until the next change. */
+  /** The encoded checksums, valid until the next change. */
   get encoded(): Uint8Array {
     return this.#bytes.subarray(0, this.count * CHECKSUM_BYTES);
   }

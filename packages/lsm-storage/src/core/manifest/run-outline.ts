@@ -9,7 +9,7 @@ import type { RunDescription, ValueReference } from '../ports/manifest.ts';
 
 /** Describes a whole run. Its number is the highest number of its files. */
 export interface RunOutline extends RunDescription {
-  /** In key order. Absent if the run has one file. */
+  /** The files of the run in key order. Absent if the run has one file. */
   readonly files?: readonly RunDescription[];
 }
 

@@ -1,6 +1,6 @@
 /**
- * Counts how much of each value file the runs point to. A terabyte has thousands of value files, so the sums follow the
- * edits, and an edit visits only the files to which its own runs point.
+ * Counts how much of each value file the runs point to. A terabyte has thousands of value files, so the totals are updated incrementally,
+ * and an edit visits only the files to which its own runs point.
  */
 
 import type { RunDescription, ValueFileDescription } from '../ports/manifest.ts';
@@ -38,9 +38,9 @@ export class ValueUsage {
   readonly #unused: Set<Usage> = new Set();
   #bytes = 0;
   #garbageBytes = 0;
-  /** `undefined` after the largest file was removed. */
+  /** The cached size of the largest file. It is reset to `undefined` when that file is removed. */
   #largestBytes: number | undefined = 0;
-  /** `undefined` after the garbage of a file changed. */
+  /** The cached result of `emptiestFirst`. It is reset to `undefined` when the garbage of a file changes. */
   #emptiestFirst: readonly FileGarbage[] | undefined;
 
   constructor(runs: readonly RunDescription[], files: readonly ValueFileDescription[]) {
@@ -57,7 +57,7 @@ export class ValueUsage {
     return this.#bytes;
   }
 
-  /** Leaves out the files to which no run points, because the next edit removes them. */
+  /** The garbage in all value files, except the files to which no run points: the next edit removes those files. */
   get garbageBytes(): number {
     return this.#garbageBytes;
   }
@@ -67,7 +67,7 @@ export class ValueUsage {
     return (this.#largestBytes ??= largestBytesOf(Array.from(this.#files.values(), (usage) => usage.description)));
   }
 
-  /** The files that have garbage, by its descending share. */
+  /** The files that have garbage, sorted by their share of garbage, highest first. */
   get emptiestFirst(): readonly FileGarbage[] {
     this.#emptiestFirst ??= Array.from(this.#withGarbage, ({ description: { number, bytes }, garbage }) => {
       return { file: number, bytes, garbage };
@@ -92,7 +92,7 @@ export class ValueUsage {
     return unused.filter((file) => !added.has(file));
   }
 
-  /** Ignores references to files that are gone: range tombstones cover those entries. */
+  /** Updates the totals for an edit. Ignores references to files that are gone, because range tombstones cover those entries. */
   apply({ addedRuns, removedRuns, addedFiles, removedFiles }: UsageEdit): void {
     const changed = new Set<Usage>();
     for (const file of removedFiles) this.#remove(file);

@@ -189,7 +189,7 @@ export class EntryArena {
     return word >>> 0;
   }
 
-  /** Returns a copy. */
+  /** Returns a copy of the entry's key. */
   key(entry: number): Uint8Array {
     const slab = this.#slabOfEntry(entry);
     const at = this.#at[entry] as number;
@@ -197,7 +197,7 @@ export class EntryArena {
     return copyRange(slab, start, start + keyLengthAt(slab, at));
   }
 
-  /** Returns a view. */
+  /** Returns a view of the entry's meta. */
   meta(entry: number): Uint8Array {
     const slab = this.#slabOfEntry(entry);
     const at = this.#at[entry] as number;
@@ -239,7 +239,7 @@ export class EntryArena {
     return sample;
   }
 
-  /** Returns `undefined` for a group's header and for the unused end of a slab. */
+  /** Returns the entry that contains this byte, or `undefined` for a group's header and for the unused end of a slab. */
   #entryAround(slab: number, position: number): number | undefined {
     let [low, high] = [0, this.#count];
     while (low < high) {

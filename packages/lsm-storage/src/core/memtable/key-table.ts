@@ -23,7 +23,7 @@ export class KeyTable {
   /** The first entry of each key, in insertion order. */
   #firsts: Int32Array = new Int32Array(INITIAL_SLOTS / 2);
   #keys = 0;
-  /** By entry number. */
+  /** The hash of each entry's key, by entry number. */
   #hashes: Uint32Array = new Uint32Array(INITIAL_SLOTS / 2);
   /** The previous version of the same key. */
   #previous: Int32Array = new Int32Array(INITIAL_SLOTS / 2);
@@ -36,7 +36,7 @@ export class KeyTable {
     this.#entries = entries;
   }
 
-  /** Distinct keys. */
+  /** The number of distinct keys. */
   get keys(): number {
     return this.#keys;
   }

@@ -84,7 +84,7 @@ export function kindAt(slab: Uint8Array, at: number): number {
   return (slab[at] as number) & KIND_BITS;
 }
 
-/** Returns 0 if there is no deadline. */
+/** Returns the deadline of the entry at `at`, or 0 if it has no deadline. */
 export function deadlineAt(slab: Uint8Array, at: number): number {
   if (((slab[at] as number) & DEADLINE_FLAG) === 0) return 0;
   const start = at + HEAD_BYTES;

@@ -25,7 +25,7 @@ const ENTRY_OVERHEAD_BYTES = 40;
 const SAMPLED_ENTRIES = 256;
 
 export class Memtable {
-  /** The segments of the log that hold its entries, ascending. */
+  /** The numbers of the log segments that hold this memtable's entries, ascending. */
   readonly segments: number[] = [];
   /** The entries, by the numbers that lookups return. Their bytes are valid until the memtable is released. */
   readonly entries: EntryArena;
@@ -68,12 +68,12 @@ export class Memtable {
     return this.#rangeCount;
   }
 
-  /** The number of `deletions` whose key already had an entry in this memtable. Those of a replayed log do not count. */
+  /** The number of `deletions` whose key already had an entry in this memtable. Deletions replayed from the log do not count. */
   get recentKeyDeletions(): number {
     return this.#recentKeyDeletions;
   }
 
-  /** In milliseconds since 1970, or `Infinity` if no entry has a deadline. */
+  /** The earliest deadline in milliseconds since 1970, or `Infinity` if no entry has a deadline. */
   get earliestDeadline(): number {
     return this.#earliestDeadline;
   }
@@ -224,7 +224,7 @@ export class Memtable {
     if (ranges) this.#rebuildRanges();
   }
 
-  /** The memtable must be empty. */
+  /** Changes the first sequence of the memtable, which must be empty. */
   rebase(firstSequence: number): void {
     this.#firstSequence = firstSequence;
   }

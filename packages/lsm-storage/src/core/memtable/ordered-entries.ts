@@ -26,7 +26,7 @@ export class OrderedEntries {
     this.#entries = entries;
   }
 
-  /** The caller adds each key once. */
+  /** Adds the first entry of a key. The caller must add each key only once. */
   add(entry: number): void {
     this.#waiting.push(entry);
   }
@@ -47,7 +47,7 @@ export class OrderedEntries {
     return this.#changes;
   }
 
-  /** Sorted lists of keys, each key of one smaller than every key of the next. */
+  /** The keys in sorted chunks. Every key of a chunk is smaller than every key of the next chunk. */
   get chunks(): readonly (readonly number[])[] {
     return this.#chunks;
   }
@@ -78,10 +78,7 @@ export class OrderedEntries {
     for (const entry of waiting) this.#insert(entry);
   }
 
-  /**
-   * True if the sorted keys can be appended as new chunks: there are no others, or they follow all others and fill a
-   * chunk.
-   */
+  /** True if the sorted keys can be appended as new chunks: the index is empty, or the keys follow all existing keys and fill a chunk. */
   #isAppended(entries: Uint32Array): boolean {
     const last = this.#chunks.at(-1)?.at(-1);
     if (last === undefined) return true;

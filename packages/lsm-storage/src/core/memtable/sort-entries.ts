@@ -54,7 +54,7 @@ function sortByComparing(entries: EntryArena, numbers: Uint32Array): void {
   numbers.sort((left, right) => entries.compareKeys(left, right));
 }
 
-/** Keys that begin with a counter or a time arrive in order. */
+/** True if the entries are already in key order, as is common for keys that begin with a counter or a time. */
 function isSorted(entries: EntryArena, numbers: Uint32Array): boolean {
   for (let i = 1; i < numbers.length; i++) {
     if (entries.compareKeys(numbers[i - 1] as number, numbers[i] as number) > 0) return false;

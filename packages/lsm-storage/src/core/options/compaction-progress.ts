@@ -4,7 +4,7 @@ export type CompactionReason = 'tier' | 'garbage' | 'tombstones' | 'manual' | 'd
 
 /** The progress of a compaction. A large one has several steps, and each step is reported like a compaction. */
 export interface CompactionProgress {
-  /** `begun` once, `running` periodically, then `ended` or `failed`. A failed or cancelled one has changed nothing. */
+  /** `begun` once, `running` periodically, then `ended` or `failed`. A failed or cancelled step has changed nothing. */
   readonly stage: 'begun' | 'running' | 'ended' | 'failed';
   readonly reason: CompactionReason;
   /** The number of runs being merged. */

@@ -1,4 +1,4 @@
-/** The port to time. */
+/** The interface through which the engine reads the time and sets timers. */
 
 export interface StorageClock {
   /** Milliseconds since 1970. Deadlines are compared with it. */

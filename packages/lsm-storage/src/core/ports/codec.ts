@@ -3,7 +3,7 @@
 export interface Codec {
   /** Stored with every block that this codec compressed. The ids are fixed: 0 = none, 1 = zstd. */
   readonly id: number;
-  /** The result is valid until the next call. */
+  /** Compresses a block. The result is valid until the next call. */
   compress(bytes: Uint8Array): Uint8Array;
   /**
    * Fills `into`, whose length comes from a checked block header, and returns the decompressed length. The engine

@@ -20,7 +20,7 @@ export interface FileSystem {
   open(path: string, mode: OpenMode): Promise<StorageFile>;
   /** Lists the files and subdirectories, sorted by code unit. Also fails with `NOT_FOUND` if the path is a file. */
   list(directory: string): Promise<readonly string[]>;
-  /** No error if it exists. Not durable before the parent is synced. */
+  /** Creates a directory, unless it exists. The directory is not durable before its parent is synced. */
   createDirectory(path: string): Promise<void>;
   /** Atomically replaces `to` if it exists. Durable after `syncDirectory` of the directory. */
   rename(from: string, to: string): Promise<void>;
@@ -33,7 +33,7 @@ export interface FileSystem {
   exists(path: string): Promise<boolean>;
   /** Makes names created, linked, renamed and removed in this directory durable. '' and '.' are the root. */
   syncDirectory(path: string): Promise<void>;
-  /** Exclusive until released or until its holder dies. `LOCKED` names the holder. */
+  /** Takes an exclusive lock, which lasts until it is released or its holder dies. A `LOCKED` error names the holder. */
   lock(path: string): Promise<FileLock>;
   /**
    * Fails with `IO_ERROR` if the directory was removed or replaced since it was locked: another store may be there now.

@@ -30,7 +30,7 @@ export interface PurgeRule extends KeyRange {
 export interface PurgeRules {
   /** The position of the version in a meta. A shorter meta is never purged. */
   readonly versionAt: { readonly offset: number; readonly length: number };
-  /** In key order, not overlapping. */
+  /** The rules in key order. They must not overlap. */
   readonly rules: readonly PurgeRule[];
 }
 
@@ -63,14 +63,14 @@ export interface StepPlan {
   readonly starts: readonly number[];
   /** A fragment ends at this size, or when its value file has twice this size. */
   readonly fragmentBytes: number;
-  /** The file numbers for the fragments after the first. At least one pair. */
+  /** The file numbers for the fragments after the first. The list has at least one pair. */
   readonly numbers: readonly Pick<RunPlan, 'run' | 'valueFile'>[];
 }
 
 /** Merges runs that are adjacent in age. */
 export interface CompactionJob {
   readonly kind: 'compaction';
-  /** Newest first. */
+  /** The run files to merge, newest first. */
   readonly inputs: readonly RunDescription[];
   /** The value files to reclaim. The inputs' values in them move to the new value file. */
   readonly relocated: readonly ValueFileDescription[];
@@ -78,7 +78,7 @@ export interface CompactionJob {
   readonly cut?: RunCut;
   /** The range tombstones of the runs that are newer than all inputs. The job drops the entries under them. */
   readonly deleted?: readonly KeyRange[];
-  /** Default: each input is a whole run, and the output is one file. */
+  /** The step of a larger compaction that this job runs. By default each input is a whole run, and the output is one file. */
   readonly step?: StepPlan;
   readonly plan: RunPlan;
   readonly disposal: Disposal;
@@ -89,7 +89,7 @@ export interface CompactionJob {
 export type Job = FlushJob | CompactionJob;
 
 export interface JobResult {
-  /** `undefined` if nothing was left to write. */
+  /** The new run, or `undefined` if nothing was left to write. */
   readonly added: AddedRun | undefined;
   /** The fragments after the first, in key order. */
   readonly further?: readonly AddedRun[];

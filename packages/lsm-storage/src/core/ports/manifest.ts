@@ -50,7 +50,7 @@ export interface ValueFileDescription {
 
 /** A part of the block index of a run, with the filter over the keys of its blocks; opaque to the manifest. */
 export interface RunPage {
-  /** Not greater than any key of the page, greater than every key before it; empty for the first page. */
+  /** A lower bound for the keys of this page that is greater than every key of earlier pages. Empty for the first page. */
   readonly firstKey: Uint8Array;
   readonly index: Uint8Array;
   readonly filter: Uint8Array;
@@ -58,7 +58,7 @@ export interface RunPage {
 
 export interface AddedRun {
   readonly run: RunDescription;
-  /** In key order. */
+  /** The index pages of the run, in key order. */
   readonly pages: readonly RunPage[];
   /** The value file that was written with the run, if any. */
   readonly valueFile: ValueFileDescription | undefined;
@@ -83,9 +83,9 @@ export interface ManifestPosition {
 }
 
 export interface ManifestState extends ManifestPosition {
-  /** Newest first. */
+  /** The live run files, newest first. */
   readonly runs: readonly RunDescription[];
-  /** Ascending by number. */
+  /** The live value files, by ascending number. */
   readonly valueFiles: readonly ValueFileDescription[];
   /** The openings of the last edit. If a manifest omits them, recovery does not check the identities of segments. */
   readonly openings?: readonly Opening[];

@@ -8,9 +8,9 @@ import type { Jobs } from './jobs.ts';
 import type { Manifest } from './manifest.ts';
 
 export interface StoragePorts {
-  /** Its root is the engine's directory. */
+  /** The file system, whose root is the engine's directory. */
   readonly fileSystem: FileSystem;
-  /** The engine closes it, also when opening fails. */
+  /** The manifest. The engine closes it, also when opening fails. */
   readonly manifest: Manifest;
   readonly jobs: Jobs;
   readonly codec: Codec;

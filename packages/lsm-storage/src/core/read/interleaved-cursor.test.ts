@@ -8,7 +8,7 @@ const interleave = (low: string, high: string) => ({
   ranges: heads.map((head) => ({ gte: bytes(head + low), lt: bytes(head + high) })),
   headBytes: 1,
 });
-/** Each number belongs to one head. The head `e` is not read. */
+/** The first letter of a key is its head, and each number has one head. The tests do not scan the keys with head `e`. */
 const keyOf = (number: number): string => `${'abcde'[number % 5]}${String(number).padStart(2, '0')}`;
 
 describe('interleaved ranges', () => {

@@ -12,27 +12,27 @@ import { MergeCursor } from './merge-cursor.ts';
 import { isRunBeyond, type ScanBounds } from './scan-range.ts';
 
 export interface Interleaving {
-  /** They must not overlap, and all keys of one range must have the same head. Do not change them later. */
+  /** The ranges to merge. They must not overlap, and all keys of one range must have the same head. Do not change them later. */
   readonly ranges: readonly { readonly gte: Uint8Array; readonly lt: Uint8Array }[];
   /** The length of the head of each key, which the order ignores. */
   readonly headBytes: number;
 }
 
-/** Ranges that load blocks at the same time. More would only fill the read queue, and make it drop other reads. */
+/** The number of ranges that load blocks at the same time. More would only fill the read queue, and make it drop other reads. */
 const LOADS_AT_ONCE = 32;
 
 interface Lane extends Pick<ScanBounds, 'isBeyond'> {
   readonly cursor: MergeCursor;
-  /** The next entry of the range. It stays valid because the cursor rests until this entry has been returned. */
+  /** The next entry of the range. It stays valid, because the range's cursor does not advance until this entry has been returned. */
   entry: FoundEntry | undefined;
 }
 
 export class InterleavedCursor {
   readonly #headBytes: number;
   readonly #direction: 1 | -1;
-  /** Lanes whose next entry is known. The last one has the nearest key. */
+  /** The lanes (one for each range) whose next entry is known. The last lane has the next key to return. */
   readonly #ready: Lane[] = [];
-  /** Lanes that must take a step first: all at the start, and later the one whose entry was returned last. */
+  /** The lanes that must advance first: all lanes at the start, and later the lane whose entry was returned last. */
   readonly #pending: Lane[];
 
   constructor(version: StoreVersion, upTo: number, { ranges, headBytes }: Interleaving, reverse: boolean) {
@@ -41,7 +41,7 @@ export class InterleavedCursor {
     this.#pending = ranges.map(({ gte, lt }) => {
       const isBeyond = (key: Uint8Array): boolean =>
         reverse ? compareBytes(key, gte) < 0 : compareBytes(key, lt) >= 0;
-      // Most lanes give few entries, so their first blocks are nearly all that this cursor reads.
+      // Cache the first block of each range: most ranges yield few entries, so these blocks are nearly all that this cursor reads.
       const start: CursorStart = { key: reverse ? lt : gte, inclusive: !reverse, reverse, caches: true };
       const cursor = new MergeCursor(version, start, upTo, (run) => isRunBeyond(run, isBeyond, reverse));
       return { cursor, isBeyond, entry: undefined };

@@ -20,7 +20,7 @@ type Covers = ((key: Uint8Array) => KeyRange | undefined) | undefined;
 type Source = MemtableCursor | RunCursor | FragmentsCursor;
 
 export class MergeCursor {
-  /** Newest source first. All move in the same direction. */
+  /** One cursor for each source, newest first. All cursors move in the same direction. */
   readonly #cursors: readonly Source[];
   readonly #runs: readonly (RunCursor | FragmentsCursor)[];
   readonly #covers: readonly Covers[];

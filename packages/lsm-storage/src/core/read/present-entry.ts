@@ -10,7 +10,7 @@ import { ASK_RUNS, findEntry, findInMemtables, findInRuns } from './find-entry.t
 import { readValue } from './read-value.ts';
 
 export interface PresentEntry {
-  /** A copy. */
+  /** A copy of the entry's meta. */
   readonly meta: Uint8Array;
   readonly deadline: number;
   readonly isTombstone: boolean;
@@ -53,7 +53,7 @@ export function presentEntry(
 /** Reads the value of the entry synchronously, unless it was read ahead. */
 export function presentValue(version: StoreVersion, key: Uint8Array, entry: PresentEntry): Uint8Array | undefined {
   if (entry.value !== undefined) return entry.value;
-  // Look it up again. Few callers need the value, and other lookups may have reused the memory by now.
+  // Look the key up again, because other lookups may have reused the entry's memory. This is rare: few callers need the value.
   const found = findEntry(version, key, Infinity, 'disk') as FoundEntry | undefined;
   return readValue(found?.value, version, 'disk');
 }

@@ -8,7 +8,7 @@ import { successorOf } from '../entries/key-ranges.ts';
 import type { CursorStart } from '../entries/versioned-entry.ts';
 import type { Boundary, EmptyStretches, ScanMoment } from '../store/empty-stretches.ts';
 
-/** Skipping fewer entries is as fast as looking for a known stretch. */
+/** Below this many skipped entries, skipping them one by one is as fast as looking for a known empty stretch. */
 const MIN_SKIPPED = 32;
 
 const NO_BYTES: Uint8Array = new Uint8Array(0);
@@ -26,7 +26,7 @@ export class SkipTracker {
   /** The skipped entries that were outside known stretches. */
   #looked = 0;
 
-  /** Without `stretches` it only counts. */
+  /** Without `stretches`, the tracker only counts the skipped entries. */
   constructor(stretches: EmptyStretches | undefined, moment: ScanMoment, reverse: boolean) {
     this.#stretches = stretches;
     this.#moment = moment;
@@ -52,8 +52,8 @@ export class SkipTracker {
     this.#lastKey = key;
     this.#passed++;
     this.#looked++;
-    // A known stretch may begin at any key. Look only at powers of two: finding it late is cheaper than looking each
-    // time.
+    // A known stretch may begin at any key. Search only when the count is a power of two: finding a stretch late is cheaper than searching
+    // at every key.
     return (this.#looked & (this.#looked - 1)) === 0 ? this.#leap() : undefined;
   }
 

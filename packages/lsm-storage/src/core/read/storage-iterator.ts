@@ -70,7 +70,10 @@ export class StorageIterator implements IterableIterator<KeyedEntry>, AsyncItera
   readonly #tombstones: boolean;
   readonly #landmarks: number;
   readonly #passes: IteratorOptions['passes'];
-  /** True if keys that `passes` skips need no new memory. It requires `tombstones`, because the skip tracker keeps keys. */
+  /**
+   * True if the cursor may reuse key buffers, so that keys that `passes` skips need no new memory. This requires `tombstones`, because the
+   * skip tracker keeps keys.
+   */
   readonly #lends: boolean;
   readonly #interleave: Interleaving | undefined;
   readonly #start: CursorStart;
@@ -165,7 +168,7 @@ export class StorageIterator implements IterableIterator<KeyedEntry>, AsyncItera
     this.#cursor = this.#cursorFrom(from);
   }
 
-  /** A step in progress fails with `CLOSED`. */
+  /** Closes the iterator. A step in progress fails with `CLOSED`. */
   close(): void {
     if (this.#closed) return;
     this.#closed = true;
@@ -310,7 +313,7 @@ export class StorageIterator implements IterableIterator<KeyedEntry>, AsyncItera
   }
 }
 
-/** A count that is not a number would give an empty batch, which marks the end. */
+/** Validates a batch size. A count that is not a number would give an empty batch, which callers take for the end. */
 function checkBatchSize(count: number, bytes: number): void {
   checkedNumber('count', count);
   checkedNumber('bytes', bytes ?? 0);

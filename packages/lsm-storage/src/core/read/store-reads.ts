@@ -162,7 +162,7 @@ export abstract class StoreReads {
     try {
       yield* iterator;
     } finally {
-      // A loop does not close an iterator that failed, and no other code has this one.
+      // Close the iterator here: a loop does not close an iterator that threw, and no other code has a reference to it.
       iterator.close();
     }
   }

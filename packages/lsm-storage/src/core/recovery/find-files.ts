@@ -26,7 +26,7 @@ import type { ManifestState } from '../ports/manifest.ts';
 export interface FoundFiles {
   /** The numbers of the segments, ascending. */
   readonly segments: readonly number[];
-  /** The members of `segments` that have a needed number but do not begin like a segment. */
+  /** The members of `segments` whose number the replay needs, but whose header is not a segment header. */
   readonly strange: readonly number[];
   /** The first segment whose identity differs from the one that the manifest records for it, if any. */
   readonly foreign: number | undefined;

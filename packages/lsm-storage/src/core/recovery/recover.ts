@@ -37,7 +37,7 @@ export async function recover(use: StoreDependencies, options: ResolvedOptions):
     const memtable = new Memtable(use.slabs, state.flushedSequence + 1);
     const replayed = await replayLog(fileSystem, found, state, options, memtable);
     memtable.segments.push(...replayed.recovered.segments.map(({ number }) => number));
-    // If the replay met damage, it has set the orphans aside: they may hold entries that the log lacks.
+    // Orphans are not removed if the replay met damage. It has then set them aside, because they may hold entries that the log lacks.
     const stays = options.readOnly || replayed.report.stoppedAt !== undefined;
     const orphansRemoved = stays ? 0 : await removeOrphans(fileSystem, found.orphans);
     for (const marker of options.readOnly ? [] : found.markers) await fileSystem.remove(marker);

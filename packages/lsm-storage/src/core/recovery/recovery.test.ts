@@ -133,7 +133,7 @@ describe('recovery of the log', () => {
     const disk = await crashedDisk(30);
     const [first, second] = await segmentsOf(disk);
     const contents = disk.contents(first!);
-    // Header of the frame, then head, key and value of the one entry.
+    // A frame with one entry consists of the frame header, and the head, key and value of the entry.
     const frameBytes = 32 + (8 + 4 + 50);
     disk.place(first!, contents.subarray(0, contents.length - SEAL_BYTES - frameBytes));
     await expect(openOn(disk, SEGMENTS)).rejects.toMatchObject({

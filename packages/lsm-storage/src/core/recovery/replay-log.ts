@@ -303,12 +303,12 @@ function missing(number: number): CorruptionError {
   return new CorruptionError(segmentFileName(number), 0, 'the segment is missing');
 }
 
-/** The manifest was replaced by an older copy, or a lost one by a new one. */
+/** Returns the error for a log that is newer than the manifest: the manifest was replaced by an older copy, or was lost and recreated. */
 function newerThanManifest(segment: number): CorruptionError {
   return foreign(segment, `it was written by an opening of the store that ${MANIFEST_FILE} does not know`);
 }
 
-/** The manifest and the previous segment were copied while the store was open. This segment was written later. */
+/** Returns the error for a segment that was written after the manifest and the previous segment were copied from the open store. */
 function newerThanCopy(segment: number): CorruptionError {
   return foreign(segment, `it was written after ${segmentFileName(segment - 1)} was copied`);
 }

@@ -198,7 +198,7 @@ describe('cutOut is refused', () => {
     await engine.close();
   });
 
-  it('already by lossOf() for the log or manifest, and does nothing for an intact or unknown file', async () => {
+  it('by lossOf() for the log or the manifest, and is a no-op for an intact or unknown file', async () => {
     const layers = await layeredStore();
     const { disk, engine } = await openLayers(layers);
     const [segment = ''] = await filesOf(disk, '.log');
@@ -260,7 +260,7 @@ describe('a crash while damage is cut out', () => {
     },
   );
 
-  it('or a failed disk call leaves the damaged file, and cutOut can be retried', async () => {
+  it('leaves the damaged file in place, as does a failed disk call, and cutOut can be retried', async () => {
     const layers = await layeredStore();
     let failed = 0;
     for (let call = 1, last = false; !last; call++) {

@@ -47,7 +47,7 @@ function isIn({ ranges }: Loss, key: string): boolean {
   return coversKey(ranges, bytes(key));
 }
 
-/** Cuts a loss out, and checks all that must hold afterwards. */
+/** Calls `cutOut` for a loss, and checks the state of the store afterwards. */
 async function expectCut({ disk, engine }: Damaged, layers: Layers, loss: Loss): Promise<void> {
   const contents = contentsWithout(layers, loss.ranges);
   await engine.cutOut(loss);

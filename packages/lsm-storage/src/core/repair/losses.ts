@@ -88,7 +88,10 @@ function searchFor(file: string, { files }: Store): Search {
   throw new StorageError('INVALID_ARGUMENT', `${file} is neither a run nor a value file: ${what}`);
 }
 
-/** Includes runs that lost nothing, because the file stays as long as any run points to it. */
+/**
+ * Finds the loss of each run that points to a damaged value file. Includes runs that lost nothing, because the file stays as long as any
+ * run points to it.
+ */
 async function lossOfValues(values: ValueFile, runs: readonly SortedRun[], pace: Pace): Promise<RunLoss[]> {
   const { number } = values.description;
   const losses: RunLoss[] = [];

@@ -95,7 +95,7 @@ describe('repair', { timeout: soak.timeout }, () => {
     const { disk } = await closedStore();
     const run = runFileName(1 + 2 * round);
     const values = valueFileName(2 + 2 * round);
-    // The offsets include the format version.
+    // Some of these offsets lie in the format version of the header.
     for (const at of [3, 6, 7, 40, undefined, disk.contents(run).length - 3]) {
       const harmed = disk.clone();
       damage(harmed, run, at);
@@ -190,7 +190,7 @@ describe('repair', { timeout: soak.timeout }, () => {
       });
       expect(await codeOf(() => engine.compact())).toBe(committed ? undefined : 'POISONED');
       await engine.close();
-      // Four inputs and their output. If that was committed, a second pass has relocated values into one more run.
+      // There are four inputs and their output. If the output was committed, a second pass has relocated values into one more run.
       expect(await filesOf(disk, '.run')).toHaveLength(committed ? 6 : 5);
       await disk.remove('manifest.db');
       disk.place('1700000000.run', bytes('of others'));

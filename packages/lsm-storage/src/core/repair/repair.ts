@@ -52,7 +52,7 @@ export interface RepairPorts extends FilePorts {
 }
 
 export interface RepairReport {
-  /** The numbers of files in the repaired store. */
+  /** The counts of the files in the repaired store. */
   readonly runs: number;
   readonly valueFiles: number;
   /** The entries in runs, including tombstones. */
@@ -66,9 +66,8 @@ export interface RepairReport {
 }
 
 /**
- * Fails with `LOCKED` if the store is open, `NOT_FOUND` if there is none, and `UNSUPPORTED_FORMAT` if a file has
- * another format version or codec. It also fails on any file system error other than a failed read. It can then be run
- * again.
+ * Repairs a store. Fails with `LOCKED` if the store is open, `NOT_FOUND` if there is no store, and `UNSUPPORTED_FORMAT` if a file has
+ * another format version or codec. It also fails on any file system error other than a failed read, and can then be run again.
  */
 export async function repair(ports: RepairPorts): Promise<RepairReport> {
   const { fileSystem } = ports;
@@ -220,7 +219,7 @@ class Repair {
     const found = await findLogPosition(fileSystem, segmentNumbers(this.#names), inRuns);
     const { oldestSegment = 1, flushedSequence } = found;
     if (found.oldestSegment === undefined && flushedSequence > 0) {
-      // Create it atomically, or the next repair would mistake a partial file for the store's log.
+      // Create the segment atomically, or the next repair would mistake a partial file for the store's log.
       const log = sealedSegment(oldestSegment, flushedSequence + 1, 0);
       await replaceFile(fileSystem, segmentFileName(oldestSegment), log);
     }

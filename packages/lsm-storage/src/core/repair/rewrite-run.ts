@@ -11,7 +11,7 @@ import { type RunWriter, writeRun } from '../sorted-run/run-writer.ts';
 const BLOCK_BYTES = 8 * 1024;
 
 export interface RewrittenRun {
-  /** `undefined` if no entry was left. */
+  /** The rewritten run, or `undefined` if no entry was left. */
   readonly added: AddedRun | undefined;
   readonly entriesDropped: number;
 }
@@ -64,7 +64,7 @@ async function copyEntries(
   return dropped;
 }
 
-/** No value moves: the inline ones are small, and the others are already in value files. */
+/** Plans a rewrite that moves no value: inline values are small, and the other values are already in value files. */
 function planFor({ firstSequence, lastSequence }: RunDescription, run: number): RunPlan {
   const separateBytes = Number.POSITIVE_INFINITY;
   return { run, valueFile: run, blockBytes: BLOCK_BYTES, separateBytes, firstSequence, lastSequence };

@@ -48,7 +48,7 @@ interface ScrubbedFile {
   readonly pages: number;
 }
 
-/** A little less than a `BlockWalk` reads ahead, so that most steps need one read. */
+/** The size of one step: a little less than a `BlockWalk` reads ahead, so that most steps need only one read. */
 const STEP_BYTES = 480 * 1024;
 
 export class Scrub {
@@ -86,7 +86,7 @@ export class Scrub {
     return this.isInLog(path) || (live !== undefined && scrubbedFileOf(live).name.path === path);
   }
 
-  /** True if this file is a segment of the log. A flush then makes it needless, because its entries are in memory too. */
+  /** True if this file is a segment of the log. A flush can replace a damaged segment, because its entries are in memory too. */
   isInLog(path: string): boolean {
     return this.#use.log.all.some(({ number }) => segmentFileName(number) === path);
   }
@@ -98,7 +98,7 @@ export class Scrub {
     for (const segment of all) {
       const path = segmentFileName(segment.number);
       const found = await tryTwice(path, () => this.#verifySegment(segment));
-      // A segment is removed once its entries are flushed.
+      // A flush may have removed the segment meanwhile, so report damage only if the segment is still in the log.
       if (found instanceof CorruptionError && this.isInLog(path)) damage.push(found);
     }
     return { next: this.#startBelow(Infinity), bytes, damage };
@@ -135,7 +135,7 @@ export class Scrub {
 
   async #verifyBlocks({ name, blocks }: ScrubbedFile, offset: number): Promise<Part> {
     if (offset === 0) {
-      // An open file stays readable after somebody has deleted it.
+      // Check that the file still exists, because an open file stays readable after somebody has deleted it.
       if (!(await this.#use.fileSystem.exists(name.path))) throw new CorruptionError(name.path, 0, 'it is missing');
       await blocks.checkEnds(name);
     }

@@ -29,7 +29,7 @@ describe('verify', () => {
     const files = [...(await filesOf(disk, '.run')), ...(await filesOf(disk, '.values'))];
     expect(report).toMatchObject({ runs: 3, valueFiles: 3, segments: 2, damage: [] });
     for (const file of files) {
-      // All bytes except header and footer, which were read when the file was opened.
+      // Each file is read entirely, except for its header and footer, which were read when the file was opened.
       expect(read.get(file), file).toBeGreaterThanOrEqual(disk.contents(file).length - 24 - 80);
     }
     const logs = await filesOf(disk, '.log');

@@ -21,8 +21,8 @@ import { ValueFile } from '../value-file/value-file.ts';
 
 export interface VerifyOptions {
   /**
-   * Default 64 MiB, which leaves most of a disk's bandwidth free and reads a terabyte in four and a half hours. 0 means
-   * no limit.
+   * The read rate. The default of 64 MiB leaves most of a disk's bandwidth free, and reads a terabyte in four and a half hours. 0 means no
+   * limit.
    */
   readonly bytesPerSecond?: number;
   /** The names of runs and value files that `verify` does not read. */
@@ -129,7 +129,7 @@ export function verifyStore(use: VerifyDependencies, options: VerifyOptions): Pr
     }
     let segments = 0;
     for (const segment of log.sealed) {
-      // A segment is removed once its entries are flushed.
+      // A missing segment is not damage if a flush has removed it meanwhile.
       const isGone = (error: unknown): boolean => {
         if (readOnly) return error instanceof StorageError && error.code === 'NOT_FOUND';
         return !log.sealed.some(({ number }) => number === segment.number);

@@ -68,9 +68,9 @@ export class BlockIndex {
   readonly #separators: KeySearch;
   /** Position of the first block. */
   readonly #start: number;
-  /** The offset from there to the start of each block, and to the end of the last one. */
+  /** The offset from `#start` to the start of each block, and to the end of the last block. */
   readonly #offsets: Uint32Array | Float64Array;
-  /** The cache notes of the blocks. */
+  /** The cache's note for each block, which is a shortcut to the block's cache slot. */
   readonly noted: Note[];
 
   constructor(page: Uint8Array, place: Place) {

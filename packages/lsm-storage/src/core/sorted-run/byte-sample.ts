@@ -18,11 +18,11 @@ const GROWTH = 4;
 
 export interface WeighedEntry {
   readonly key: Uint8Array;
-  /** Milliseconds since 1970; 0 if it has no value that expires. */
+  /** The entry's deadline in milliseconds since 1970, or 0 if it has no value that expires. */
   readonly deadline: number;
-  /** The size of its own value. */
+  /** The size of the sampled entry's value. */
   readonly valueLength: number;
-  /** The bytes that it stands for, in the run and in value files. */
+  /** The bytes that this sampled entry represents, in the run and in value files. */
   readonly runBytes: number;
   readonly valueBytes: number;
 }
@@ -97,7 +97,7 @@ class Stride {
   }
 }
 
-/** Returns a place between `index` and the next integer. The places follow no pattern that the keys may have. */
+/** Returns a number between `index` and the next integer. The numbers are irregular, so that they do not follow a pattern in the keys. */
 function spread(index: number): number {
   return index + (((index + 1) * GOLDEN_RATIO) % 1);
 }
@@ -105,7 +105,7 @@ function spread(index: number): number {
 interface SampledBlock {
   readonly entries: readonly RunEntry[];
   readonly storedBytes: number;
-  /** The number of blocks that it stands for. */
+  /** The number of blocks that this sampled block represents. */
   readonly represented: number;
 }
 

@@ -43,7 +43,7 @@ export async function examineRun(
       pages.addKey(entry.key);
     }
     pages.addBlock(previousKey, entries.keyAt(0), pointer);
-    // One read holds thousands of entries, which are too many to check without a break.
+    // Call `pace` here too, because one read holds thousands of entries, which are too many to check without yielding.
     await pace?.(0);
   }
   pages.finish();

@@ -170,7 +170,7 @@ describe('entries block', () => {
     expect(new Uint8Array(writer.finish())).toEqual(first);
   });
 
-  it('is full at one size for inline values, and at a larger one for pointers', () => {
+  it('is full at one size if values are inline, and at a larger size if the entries point to value files', () => {
     const pointer = { file: 1, position: 1, storedLength: 1, rawLength: 1 };
     const bytesWhenFull = (valueOf: (i: number) => RunEntry['value']): number => {
       const writer = new EntriesBlockWriter();

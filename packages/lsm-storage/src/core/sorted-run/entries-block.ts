@@ -30,9 +30,9 @@ const DEADLINE_BYTES = 6;
 const U32 = 2 ** 32;
 const NO_BYTES: Uint8Array = new Uint8Array(0);
 
-/** A block gets its table after this many lookups, because building it costs more than a few searches. */
+/** A block gets its table of key heads after this many lookups, because building the table costs more than a few searches. */
 const LOOKUPS_BEFORE_TABLE = 8;
-/** A block gets its hash index after this many lookups. Building it costs as much as about fifty searches save. */
+/** A block gets its hash index after this many lookups. Building the index takes as long as it saves in about fifty searches. */
 const LOOKUPS_BEFORE_INDEX = 32;
 
 /** A scratch buffer for the key being hashed. */

@@ -8,7 +8,7 @@
  * A lookup that has the hash already touches one cache line, where a binary search touches eight or nine.
  */
 
-/** With fewer entries, a search by heads is as fast. More than the maximum do not fit into 16 bits. */
+/** The minimum number of entries for an index: with fewer, a search by key heads is as fast. The maximum is what 16 bits can number. */
 const MIN_ENTRIES = 200;
 const MAX_ENTRIES = 0xffff;
 

@@ -22,7 +22,7 @@ export function headsBelow(heads: Int32Array, start: number, count: number, head
   let low = start;
   for (let left = count; left > 0; ) {
     const half = (left + 1) >>> 1;
-    // All ones if the head before the middle is smaller, else zero.
+    // This mask has all bits set if the head before the middle is smaller, and is zero otherwise.
     const smaller = ((heads[low + half - 1] as number) - head) >> 31;
     low += half & smaller;
     left -= half;

@@ -86,7 +86,7 @@ export class KeySearch {
     const start = headsBelow(table, shared, this.#segments, head) * SEGMENT;
     const heads = shared + this.#segments;
     let low = start + headsBelow(table, heads + placeOf(start), Math.min(SEGMENT, count - start), head);
-    // Usually at most one key has the same head, so gallop from here.
+    // Usually at most one key has the same head, so search from here in doubling steps.
     let high = low;
     for (let step = 1; high < count && this.#isNotGreater(high, head, key); step *= 2) {
       low = high + 1;
@@ -109,7 +109,7 @@ export class KeySearch {
     return next === 0 ? this.#compare(index, key) <= 0 : next < 0;
   }
 
-  /** `key` must begin with the shared part. */
+  /** Compares the key at `index` with `key`, which must begin with the common prefix. */
   #compare(index: number, key: Uint8Array): number {
     const start = this.#bounds[index] as number;
     const length = (this.#bounds[index + 1] as number) - start;

@@ -28,7 +28,7 @@ interface BlockPlace {
   readonly number: number;
 }
 
-/** The file must have entries. */
+/** Estimates the bytes of a key range. The file must have entries. */
 export function bytesOfRange(blocks: RunBlocks, range: KeyRange, source: ReadFrom): MaybePromise<RangeBytes> {
   const placeOf = (key: Uint8Array | undefined): MaybePromise<BlockPlace> => {
     const page = key === undefined ? blocks.pages - 1 : blocks.pageFor(key);
@@ -69,7 +69,7 @@ function coordinateOf({ page, index, number }: BlockPlace, offset: number): numb
   return page + (number + offset) / index.blocks;
 }
 
-/** Returns evenly spread coordinates. They meet each block between the two if there are only a few. */
+/** Returns evenly spread coordinates between two blocks. If only a few blocks lie between them, each of those blocks is hit. */
 function samplesBetween(first: BlockPlace, last: BlockPlace): number[] {
   const [start, end] = [coordinateOf(first, 1), coordinateOf(last, 0)];
   const blocksBetween = first.page === last.page ? last.number - first.number - 1 : Infinity;

@@ -35,7 +35,7 @@ export function encodeRanges(ranges: readonly KeyRange[]): Uint8Array[] {
 export interface StoredRanges {
   /** The range tombstones, sorted and disjoint. */
   readonly ranges: readonly KeyRange[];
-  /** `undefined` unless the file is a fragment. */
+  /** The key range of a fragment, or `undefined` if the file is a whole run. */
   readonly window: KeyRange | undefined;
 }
 
@@ -73,7 +73,7 @@ function areDisjoint(ranges: readonly KeyRange[]): boolean {
   });
 }
 
-/** The keys are copies. */
+/** Decodes a block of ranges. The returned keys are copies. */
 function decodeRanges(raw: Uint8Array, place: Place): KeyRange[] {
   const reader = new ByteReader(raw, place);
   const ranges: KeyRange[] = [];

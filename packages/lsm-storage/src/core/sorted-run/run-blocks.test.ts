@@ -16,7 +16,7 @@ const COMPRESSIBLE: RunContents = {
 };
 const LONG_BLOCKS = { ...PLAN, blockBytes: 4096, separateBytes: 10_000 };
 
-it('a block that was read through another copy of its page is found in the cache', async () => {
+it('a cached block is found even through another copy of its index page', async () => {
   const disk = new CrashableFileSystem();
   const { added, manifest } = await openRun(disk, { entries: [['key', 'value']] });
   const file = await BlockFile.open(disk, runFile(PLAN.run), added.run);
@@ -44,7 +44,7 @@ it('the cache holds a compressible run that is larger than its capacity, for loo
   for (const [key, value] of COMPRESSIBLE.entries) {
     const { current } = cursor;
     cursor.advance();
-    // A merge reads an entry after the cursor has gone on, perhaps to the next block.
+    // A merge reads an entry after the cursor has advanced, perhaps to the next block.
     expect([text(current!.key), valueOf(withValue(current)!, undefined)]).toEqual([key, value]);
   }
   expect([cursor.needsData, cursor.current, reads]).toEqual([false, undefined, 0]);

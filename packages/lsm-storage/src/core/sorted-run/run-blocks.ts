@@ -35,12 +35,12 @@ const NOTE_BYTES = 8;
 const VIEW_BYTES = 96;
 
 /**
- * A cached block is either open or in its compressed form. Compressed blocks take less memory, so more of them fit, and
+ * A cached block is either open (decompressed and parsed) or compressed. Compressed blocks take less memory, so more of them fit, and
  * decompressing one for each lookup is still far faster than reading and checking it.
  */
 type CachedBlock = EntriesBlock | Uint8Array;
 
-/** One in this many lookups that decompress a cached block keeps it open. This most likely picks a hot block. */
+/** One in this many lookups that decompress a cached block leaves it decompressed in the cache. This most likely picks a hot block. */
 const OPENINGS_TO_STAY = 256;
 
 /** Scratch buffers for a block that is used within one call, in its stored and its open form. */
@@ -48,7 +48,7 @@ const stored = new Scratch();
 const opened = new Scratch();
 /** The block in `opened`. A second lookup in the same block need not open it again. */
 let last: EntriesBlock | undefined;
-/** The cache space and position that identify that block. */
+/** The cache space and position that identify the block in `last`. */
 let lastSpace: CacheSpace<CachedBlock> | undefined;
 let lastPosition = 0;
 
@@ -135,7 +135,7 @@ export class RunBlocks {
     });
   }
 
-  /** Returns what `look` finds in a block. The block is valid only while `look` runs. */
+  /** Calls `look` with a block, and returns its result. The block is valid only while `look` runs. */
   inBlock<Found>(
     index: BlockIndex,
     number: number,
@@ -165,7 +165,7 @@ export class RunBlocks {
     return this.#openPages.peek(number) ?? this.#readPage(number, from);
   }
 
-  /** A page if it is cached. */
+  /** Returns a page if it is cached, or `undefined`. */
   cachedPage(number: number): OpenPage | undefined {
     return this.#openPages.peek(number);
   }
@@ -252,7 +252,7 @@ export class RunBlocks {
     const length = rawLengthOf(checked);
     if (!this.#blocks.wants(pointer.position, length + OVERHEAD_BYTES)) return this.#openIn(buffers, pointer, checked);
     const entries = this.#admit(index, number, storedBytesOf(checked), length);
-    // The cache may evict the block while the cursor reads it.
+    // The cache may evict the block while the cursor reads it, so its memory must not be recycled.
     entries.memory = undefined;
     return entries;
   }

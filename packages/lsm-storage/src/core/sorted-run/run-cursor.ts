@@ -1,6 +1,6 @@
 /**
- * A cursor over the entries of a run. It uses cached blocks but adds none to the cache, unless its start says so. It
- * never reads from disk by itself: `needsData` is true until the caller runs `supplySync` or `supply`.
+ * A cursor over the entries of a run. It uses cached blocks, but adds no block to the cache unless `CursorStart.caches` is set. It never
+ * reads from disk by itself: `needsData` is true until the caller runs `supplySync` or `supply`.
  */
 
 import { compareBytes } from '../base/bytes.ts';
@@ -20,17 +20,17 @@ export class RunCursor {
   readonly #run: RunBlocks;
   readonly #reverse: boolean;
   readonly #step: 1 | -1;
-  /** Set if the cursor lends its keys. */
+  /** The reused key buffers. Set only if `CursorStart.lends` is true. */
   readonly #keyMemory: ReusedBytes | undefined;
-  /** Created on the first read from disk. */
+  /** The read-ahead buffer, created on the first read from disk. */
   #reader: ReadAhead | undefined;
   #page: number;
   #hasEnded: boolean;
-  /** The index of that page, or `undefined` if it must be loaded or the run has ended. */
+  /** The block index of the current page, or `undefined` if the page must be loaded or the run has ended. */
   #index: BlockIndex | undefined;
   #blockNumber = 0;
   #block: EntriesBlock | undefined;
-  /** For blocks that are not open in the cache. */
+  /** The buffers in which blocks are decompressed unless the cache already has them open. */
   readonly #buffers: BlockBuffers = new BlockBuffers();
   /** The current entry of the block, and the index past its last one in the cursor's direction. */
   #at = 0;
@@ -87,14 +87,14 @@ export class RunCursor {
     }
   }
 
-  /** A copy of the current key, which may be lent, or `undefined` if the cursor needs data or has ended. */
+  /** A copy of the current key, in reused memory if `lends` is set. `undefined` if the cursor needs data or has ended. */
   get key(): Uint8Array | undefined {
     if (this.#key === undefined) this.#key = this.#block?.keyAt(this.#at, this.#keyMemory);
     return this.#key;
   }
 
   /**
-   * `undefined` if the cursor needs data or has ended. Meta and value point into the block, and are valid until the
+   * The current entry, or `undefined` if the cursor needs data or has ended. Meta and value point into the block, and are valid until the
    * cursor leaves the next block.
    */
   get current(): FoundEntry | undefined {
@@ -215,7 +215,7 @@ export class RunCursor {
   }
 }
 
-/** The first entry of a block at or beyond a start; in reverse possibly -1, and forwards possibly the block's count. */
+/** Returns the index of the block's first entry at or beyond a start. Without such an entry it is -1 in reverse, and `count` forwards. */
 function startIn(block: EntriesBlock, { key, inclusive, reverse }: CursorStart): number {
   const at = block.lowerBound(key as Uint8Array);
   const equal = at < block.count && block.compareKeyAt(at, key as Uint8Array) === 0;

@@ -57,7 +57,7 @@ export class OpenPage {
   readonly index: BlockIndex;
   readonly filter: BloomFilter;
 
-  /** Keeps the bytes of the filter. */
+  /** The page keeps the bytes of the filter without copying them. */
   constructor({ index, filter }: RunPage, place: Place) {
     if (!BloomFilter.isWellFormed(filter)) {
       throw new CorruptionError(place.file, place.offset, `a filter cannot have ${filter.length} bytes`);
@@ -66,7 +66,7 @@ export class OpenPage {
     this.filter = new BloomFilter(filter);
   }
 
-  /** Its size in memory. */
+  /** The size of this page in memory. */
   get bytes(): number {
     return this.index.bytes + this.filter.bytes.length + OVERHEAD_BYTES;
   }

@@ -99,7 +99,7 @@ export class RunScanner {
     return next === undefined ? 0 : wholeBytes(next.pointer);
   }
 
-  /** `undefined` if the scanner needs data or has ended. Meta and value are views. */
+  /** The current entry, or `undefined` if the scanner needs data or has ended. Meta and value are views of the block. */
   get current(): RunEntry | undefined {
     if (this.#current === undefined) this.#current = this.#block?.entryAt(this.#at);
     return this.#current;

@@ -46,7 +46,7 @@ export class RunSummary {
     this.#ranges++;
   }
 
-  /** The summary must not be empty. */
+  /** Returns the accumulated description. The summary must not be empty. */
   describe(): Contents {
     const references = [...this.#references].map(([file, reference]) => ({ file, ...reference }));
     return {

@@ -17,7 +17,7 @@ it('RunWriter writes longer blocks for data that compresses well', async () => {
     await entriesPerBlock(() => 'the same each time '.repeat(5)),
     await entriesPerBlock(() => Array.from({ length: 95 }, () => String.fromCharCode(random() * 128)).join('')),
   ];
-  // About 115 bytes each: the longest blocks hold 70 of them, the shortest a quarter.
+  // An entry has about 115 bytes. The longest blocks hold 70 entries, and the shortest a quarter of that.
   expect(text).toBeGreaterThan(60);
   expect(noise).toBeLessThan(25);
 });

@@ -23,7 +23,7 @@ const POINTERS_FACTOR = 2;
 
 /** The raw size of the shortest block, as a share of the longest. */
 const SHORTEST_SHARE = 1 / 4;
-/** Blocks reach full size if compression saves this many times the bytes that it leaves. */
+/** Blocks reach full size if compression saves this many times the compressed size. */
 const SAVINGS_FOR_FULL_SIZE = 6;
 
 /**
@@ -46,7 +46,7 @@ export async function writeRun(
     const writer = new RunWriter(run, values, plan);
     await fill(writer);
     const valueFile = await values.finish();
-    // A repair prefers a finished fragment to its inputs, so no crash may leave one without its value file.
+    // A repair prefers a finished fragment to its inputs, so a crash must not leave a fragment without its value file.
     if (valueFile !== undefined && plan.window !== undefined) await fileSystem.syncDirectory('');
     const added = await writer.finish(valueFile);
     if (added !== undefined) await fileSystem.syncDirectory('');

@@ -33,7 +33,7 @@ export function runsAfter(runs: readonly Run[], removed: readonly SortedRun[], a
 }
 
 export class Run {
-  /** In key order; at least one. */
+  /** The files of the run in key order. There is at least one. */
   readonly files: readonly SortedRun[];
   readonly description: RunOutline;
   /** Its range tombstones, sorted and disjoint. They apply only to older runs. */
@@ -71,12 +71,12 @@ export class Run {
     return this.files.slice(this.#indexFor(from), to === undefined ? undefined : this.#indexFor(to) + 1);
   }
 
-  /** The result of {@link sampleByBytes}, once it has one. */
+  /** The result of {@link sampleByBytes}, or `undefined` until the run has been sampled. */
   get byteSample(): ByteSample | undefined {
     return this.#byteSample;
   }
 
-  /** Reads the run only the first time. Resolves to `undefined` if it was cancelled. */
+  /** Samples the run by bytes. Only the first call reads the run. Resolves to `undefined` if cancelled. */
   async sampleByBytes(reader: DiskReader, cancelled: () => boolean): Promise<ByteSample | undefined> {
     const blocks = this.files.map((file) => file.blocks);
     return (this.#byteSample ??= await sampleByBytes(this.description, blocks, reader, cancelled));

@@ -139,12 +139,12 @@ export class SortedRun {
     return FILE_HEADER_BYTES + (await this.#blocks.bytesBefore(key, false, reader));
   }
 
-  /** For `sampleByBytes`, which reads across the files of a run. */
+  /** The blocks of this file, exposed for `sampleByBytes`, which reads across the files of a run. */
   get blocks(): RunBlocks {
     return this.#blocks;
   }
 
-  /** The run must have entries. */
+  /** Draws `count` keys from all parts of this file, which must have entries. */
   sampleKeys(count: number, reader: DiskReader): AsyncIterable<SampledKey> {
     return sampleKeys(this.#blocks, count, reader);
   }
@@ -181,7 +181,7 @@ export class SortedRun {
     return this.#file;
   }
 
-  /** True if it was written as a part of a run. */
+  /** True if this file was written as one of several parts of a run. */
   get isFragment(): boolean {
     return this.#file.version === FRAGMENT_VERSION;
   }
@@ -201,7 +201,7 @@ export class SortedRun {
     return new RunScanner(this.#file, this.ranges, this.#use.codec, { pace });
   }
 
-  /** The run and its cursors must not be used afterwards. */
+  /** Closes the file. The run and its cursors must not be used afterwards. */
   async close(): Promise<void> {
     this.#blocks.clear();
     await this.#file.close();

@@ -40,7 +40,7 @@ export interface ScanMoment {
 const MAX_STRETCHES = 64;
 
 export class EmptyStretches {
-  /** Most recently used first. */
+  /** The known stretches, most recently used first. */
   #known: KnownStretch[] = [];
 
   /** Returns the known empty stretch that continues from this position in the direction of the scan. */

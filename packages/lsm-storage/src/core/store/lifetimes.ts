@@ -20,7 +20,7 @@ interface HeldVersion {
 export class Lifetimes {
   /** The number of the first version of each part that is held. */
   readonly #since: Map<StorePart, number> = new Map();
-  /** Oldest first. */
+  /** The held versions, oldest first. */
   readonly #versions: HeldVersion[] = [];
   readonly #unheld: (part: StorePart) => void;
   #nextNumber = 0;

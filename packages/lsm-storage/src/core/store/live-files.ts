@@ -7,7 +7,7 @@ import type { ValueFile } from '../value-file/value-file.ts';
 export type StoreFile = SortedRun | ValueFile;
 
 export class LiveFiles {
-  /** Ascending. */
+  /** The file numbers, in ascending order. */
   readonly #numbers: number[] = [];
   readonly #files: Map<number, StoreFile> = new Map();
   #bytes = 0;
@@ -55,7 +55,7 @@ export class LiveFiles {
     this.#count(number, bytes);
   }
 
-  /** The file must be live. */
+  /** Removes a file, which must be live. */
   remove({ description: { number, bytes } }: StoreFile): void {
     this.#numbers.splice(this.#indexOf(number), 1);
     this.#files.delete(number);

@@ -9,12 +9,12 @@ import type { FileSystem } from '../ports/file-system.ts';
 import { SortedRun } from '../sorted-run/sorted-run.ts';
 import type { ValueFile } from '../value-file/value-file.ts';
 
-/** Does its work in the order of the calls. After a failure, the next open removes what is left. */
+/** This class works in the order of the calls. After a failure, the next open removes the remaining files. */
 export class ObsoleteFiles {
   readonly #fileSystem: FileSystem;
   /** The numbers of the run files that have a marker. */
   readonly #marked: Set<number> = new Set();
-  /** The run files that still need one. A full disk may refuse it, so each later call tries again. */
+  /** The run files that still need a marker. A full disk may refuse the marker, so each later call tries again. */
   readonly #unmarked: Set<number> = new Set();
   #done: Promise<void> = Promise.resolve();
 
@@ -27,7 +27,7 @@ export class ObsoleteFiles {
     return this.#done;
   }
 
-  /** Marks those of the files that are still held when their turn comes. */
+  /** Queues a marker for each file. The marker is written only if a reader still holds the file by then. */
   markIfHeld(files: readonly SortedRun[], isHeld: (file: SortedRun) => boolean): void {
     this.#enqueue(() => {
       for (const file of files.filter(isHeld)) this.#unmarked.add(file.description.number);

@@ -14,9 +14,9 @@ import type { EmptyStretches } from './empty-stretches.ts';
 export interface StoreParts {
   /** Newest first: the active memtable, then the immutable ones that wait for their flush. */
   readonly memtables: readonly Memtable[];
-  /** Newest first. */
+  /** The runs, newest first. */
   readonly runs: readonly Run[];
-  /** Finds the file that an entry points to. All versions share it, so it also has the files of the others. */
+  /** Finds the value file that an entry points to. All versions share this map, so it also has the files of other versions. */
   readonly valueFiles: Pick<ReadonlyMap<number, ValueFile>, 'get'>;
   /** The codec of the packed values in the memtables. */
   readonly codec: Codec;

@@ -68,11 +68,11 @@ export class Store {
   #current: StoreVersion;
   #position: Pick<ManifestPosition, 'flushedSequence' | 'oldestSegment'>;
   #nextFileNumber: number;
-  /** The current opening is last. */
+  /** The recorded openings of the store. The current opening is last. */
   readonly #openings: readonly Opening[];
   /** The position loaded from the manifest. Cleared once the manifest has recorded this opening. */
   #loaded: ManifestPosition | undefined;
-  /** Stays rejected after a commit failed halfway, so that no other commit follows. */
+  /** The most recent commit. It stays rejected after a commit failed halfway, so that no other commit follows. */
   #lastCommit: Promise<unknown> = Promise.resolve();
   #isBroken = false;
   /** Runs that went out of use since the last edit. */
@@ -105,7 +105,7 @@ export class Store {
     return this.#openings.at(-1)?.identity ?? 0;
   }
 
-  /** Returns the openings that have segments from this one on. */
+  /** Returns the openings that have segments from `oldestSegment` on. */
   openingsFrom(oldestSegment: number): readonly Opening[] {
     return openingsFrom(this.#openings, oldestSegment);
   }
@@ -178,7 +178,7 @@ export class Store {
   /** Discards the memtable entries after a sequence. */
   forget(lastSequence: number): void {
     for (const memtable of this.#current.memtables) {
-      // Leave an empty memtable as it is too: a flush takes its last sequence as the flushed sequence.
+      // Do not renumber an empty older memtable either: its flush records its last sequence as the flushed sequence.
       if (memtable.lastSequence <= lastSequence) continue;
       memtable.truncate(lastSequence);
       if (memtable.size === 0) memtable.rebase(lastSequence + 1);
@@ -230,7 +230,7 @@ export class Store {
     return done;
   }
 
-  /** A failure changes nothing, unless it sets {@link Store.isBroken}. */
+  /** Commits a change. A failure changes nothing, unless it sets {@link Store.isBroken}. */
   #commit(change: Change): Promise<number> {
     return this.#enqueue(() => this.#apply(change));
   }
@@ -244,10 +244,7 @@ export class Store {
     return outcome;
   }
 
-  /**
-   * Records the opening in an edit that changes nothing else, so that a half-done one cannot be mistaken for another
-   * edit.
-   */
+  /** Records the opening in an edit of its own, so that a half-finished record cannot be mistaken for another edit. */
   async #recordOpening(): Promise<void> {
     if (this.#loaded === undefined) return;
     await this.#noteOpenings(this.#loaded, this.#openings);
@@ -336,7 +333,8 @@ export class Store {
     for (const file of addedFiles) this.files.add(file);
     for (const file of newValueFiles) this.#valueFiles.set(file.description.number, file);
     const memtables = this.#current.memtables.filter((memtable) => !flushed.includes(memtable));
-    // Mark the files before any other file is removed, because those may have the last tombstones for their keys.
+    // Mark the replaced files as obsolete before any other file is removed, because another file may hold the last tombstones for their
+    // keys.
     this.#obsolete.markIfHeld(replaced, (file) => this.#lifetimes.isHeld(file));
     this.#become(this.#newVersion(memtables, runs, addedFiles, [...flushed, ...removedFiles]));
     return bytesOf(descriptionsOf(freed));

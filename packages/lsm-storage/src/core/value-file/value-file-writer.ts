@@ -11,7 +11,10 @@ import { valueFile } from './value-file.ts';
 /** After an incompressible value, at most this many values that look random are stored without trying to compress them. */
 const MAX_SKIPPED = 32;
 const SAMPLES = 256;
-/** A sample of random data has 162 distinct bytes, give or take 5. If an eighth of the bytes are zeros, it has 149. */
+/**
+ * A sample with at least this many distinct bytes looks random. Random data gives 162, give or take 5, and data with an eighth of zeros
+ * gives 149.
+ */
 const MIN_DIFFERENT = 150;
 
 export class ValueFileWriter {

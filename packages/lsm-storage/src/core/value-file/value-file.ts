@@ -35,10 +35,10 @@ import type { FilePorts } from '../ports/storage-ports.ts';
 
 /** After scans have read this many bytes synchronously, one read goes to another thread, so that other work can run. */
 const MAX_SYNC_BYTES = 1024 * 1024;
-/** The bytes that this thread's scans have read synchronously since then. */
+/** The bytes that this thread's scans have read synchronously since their last asynchronous read. */
 let syncBytes = 0;
 
-/** Small, because a compaction may relocate hundreds of files at once. */
+/** The read-ahead window is small, because a compaction may relocate hundreds of files at once. */
 const READ_AHEAD_BYTES = 64 * 1024;
 
 /** The block file of values. */
@@ -121,8 +121,8 @@ export class ValueFile {
   }
 
   /**
-   * Reads values and the gaps between them in one call, without filling the cache. It reads off the calling thread, or
-   * only occasionally so while synchronous reads are quick.
+   * Reads values and the gaps between them in one call, without filling the cache. It reads off the calling thread, unless synchronous
+   * reads are quick: then only an occasional read leaves the thread.
    */
   async loadForScan(pointers: readonly ValuePointer[], reader: DiskReader): Promise<Uint8Array[]> {
     const blocks = this.#file;

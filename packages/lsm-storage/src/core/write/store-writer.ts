@@ -36,8 +36,8 @@ export interface ApplyOptions extends ReadOptions {
   /** The part of the entry to read before `decide` runs. With `meta`, a `decide` that asks for the value blocks on the disk. */
   readonly needs: 'meta' | 'value';
   /**
-   * Called with the new meta if the decision writes. An entry that it returns is logged right before the key's, so it is durable whenever that
-   * is. It does not wait for earlier writes, so its key must be new.
+   * Called with the new meta if the decision writes. A returned entry is logged right before the entry of the key, so it is durable
+   * whenever the key's entry is. The returned entry does not wait for earlier writes, so its key must be new.
    */
   readonly alongside?:
     | ((meta: Uint8Array) => { readonly key: Uint8Array; readonly value: Uint8Array } | undefined)
@@ -74,7 +74,7 @@ const APPLY_BATCH = new OptionNames<ReadOptions>('applyBatch', READ_OPTION_NAMES
 const NO_BYTES: Uint8Array = new Uint8Array(0);
 const ignore = (): void => undefined;
 
-/** Its write methods resolve when the write is acknowledged. They may throw or reject. */
+/** The write methods of this class resolve when the write is acknowledged. They may throw or reject. */
 export class StoreWriter {
   readonly #use: StoreWriterDependencies;
   readonly #mistakes: WriteMistakes | undefined;
@@ -156,8 +156,8 @@ export class StoreWriter {
   }
 
   /**
-   * Its promise settles the same number of microtasks after the acknowledgement as that of a synchronous decision. So
-   * the writes of one key resolve in the order of their decisions.
+   * Runs an `apply` that must wait. Its promise settles as many microtasks after the acknowledgement as the promise of a synchronous
+   * decision does. So the writes of one key resolve in the order of their decisions.
    */
   #applyLater(
     search: EntrySearch,
@@ -198,7 +198,7 @@ export class StoreWriter {
     }
   }
 
-  /** Like {@link #decideInOrder}, for several keys. Their entries are those of one moment. */
+  /** Like {@link #decideInOrder}, for several keys. All entries are read from the same state of the store. */
   async #decideBatchInOrder(
     tickets: readonly Ticket[],
     searches: readonly EntrySearch[],
@@ -266,7 +266,7 @@ export class StoreWriter {
     if (other !== undefined) {
       checkEntry(other.key, NO_BYTES, other.value, 0);
       const freeing = offered.makesRoom ?? kept.value === undefined;
-      // If this write is refused, so is every later one. The caller learns of it from the write of the key below.
+      // The rejection can be ignored: if this write is refused, the write of the key below is refused too, and tells the caller.
       this.#write(other.key, hashKey(other.key), NO_BYTES, 0, other.value, freeing).catch(ignore);
     }
     const acknowledged = this.#write(key, hash, meta, kept.deadline ?? 0, kept.value, offered.makesRoom);
@@ -325,7 +325,7 @@ function arePresent(found: readonly Found[]): found is Present {
   return !found.some((each) => each instanceof Promise);
 }
 
-/** A read that throws must not leave the rejections of other keys' reads unhandled. */
+/** Like `presentEntry`, but rejects instead of throwing. A throw would leave the rejections of other keys' reads unhandled. */
 function presentOrFailing(...given: Parameters<typeof presentEntry>): Found {
   try {
     return presentEntry(...given);

@@ -37,7 +37,7 @@ describe('value packer', () => {
     const engine = await openOn(new CrashableFileSystem(), {}, { codec });
     for (let i = 0; i < 50; i++) await engine.put(bytes(`key ${i}`), frame);
     await engine.flush();
-    // The only call compresses the block of entries.
+    // The single call of `compress` is for the block of entries.
     expect(codec.calls).toBe(1);
     expect(engine.getSync(bytes('key 7'))).toEqual(frame);
     await engine.close();
@@ -81,7 +81,7 @@ describe('a packed value', () => {
       expect(engine.getSync(bytes('other')), step).toEqual(value);
       expect([...engine.scan({ now: 0 })].map((entry) => entry.value)).toEqual([value, value]);
     }
-    // The two values, and the block of entries that points to them.
+    // `compress` is called for each of the two values, and for the block of entries that points to them.
     expect(codec.calls).toBe(3);
     await engine.close();
   });

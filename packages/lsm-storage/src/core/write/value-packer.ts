@@ -8,7 +8,7 @@ import { isCompressed, worthStoring } from '../block-file/block.ts';
 import { PACKED_HEAD_BYTES, writePackedHead } from '../memtable/log-entry.ts';
 import type { Codec } from '../ports/codec.ts';
 
-/** A flush compresses larger values. Fast levels of zstd take about a microsecond per kilobyte. */
+/** Larger values are left for the flush to compress. Fast levels of zstd take about a microsecond per kilobyte. */
 const MAX_BYTES = 64 * 1024;
 
 /** After values that did not become smaller, at most this many are skipped before another one is tried. */

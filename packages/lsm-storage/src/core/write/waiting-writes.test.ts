@@ -18,7 +18,7 @@ function append(engine: StorageEngine, key: string, letter: string) {
 async function storeOnDisk(keys: readonly string[]) {
   const [disk, reads] = [new CrashableFileSystem(), new HeldReads()];
   const engine = await openOn(disk, COLD, { wrapFileSystem: (fileSystem) => reads.wrap(fileSystem) });
-  // Lookups in one block would share their read, so the long meta gives each key its own.
+  // Lookups in one block would share a disk read, so the long meta puts each key into its own block.
   const entry = { meta: new Uint8Array(255), value: bytes('-') };
   for (const key of keys) await engine.apply(bytes(key), entry, () => 'replace');
   await engine.flush();
@@ -27,7 +27,7 @@ async function storeOnDisk(keys: readonly string[]) {
 }
 
 describe('a conditional batch', () => {
-  /** Gives each key the values of all keys. */
+  /** Sets each key to the joined values of all the given keys. */
   const join = (engine: StorageEngine, ...keys: string[]) =>
     engine.applyBatch(keys.map(bytes), (entries) => {
       const value = bytes(`(${entries.map((entry) => text(entry?.value ?? NO_META)).join()})`);

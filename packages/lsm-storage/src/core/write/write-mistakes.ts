@@ -6,7 +6,7 @@ import type { Offered } from '../entries/entry.ts';
 import type { StorageClock } from '../ports/clock.ts';
 import type { BatchOperation, PutOptions } from './write.ts';
 
-/** March 1973. Every time in seconds until the year 5000 is below it, and so is every duration up to three years. */
+/** This time is in March 1973. Every timestamp in seconds until the year 5000 is below it, and so is every duration up to three years. */
 const EARLIEST_DEADLINE_MS = 1e11;
 
 /** These fields are tolerated, because a program that copies an entry or an operation passes it on whole. */
@@ -25,7 +25,7 @@ export function isTooEarly(deadline: number): boolean {
   return deadline > 0 && deadline < EARLIEST_DEADLINE_MS;
 }
 
-/** Its methods take writes whose types and limits are checked, and throw `INVALID_ARGUMENT`. */
+/** The methods take writes whose types and limits are already checked, and throw `INVALID_ARGUMENT` for a likely mistake. */
 export class WriteMistakes {
   readonly #clock: StorageClock;
 
@@ -50,7 +50,7 @@ export class WriteMistakes {
     }
   }
 
-  /** The clock of a test may begin at 0, and then every deadline is early. */
+  /** Refuses an implausibly early deadline, unless the clock is that early too: the clock of a test may begin at 0. */
   #checkDeadline({ deadline = 0, anyDeadline }: Pick<Offered, 'deadline' | 'anyDeadline'>): void {
     if (!isTooEarly(deadline) || anyDeadline === true || this.#clock.now() < EARLIEST_DEADLINE_MS) return;
     const advice =

@@ -62,7 +62,7 @@ function isRoom({ position, bytes: length }: DiskCall): boolean {
 }
 
 describe('the order of disk calls', () => {
-  it('for a run and its value file: write, sync, directory sync, then the manifest commit', async () => {
+  it('writes and syncs a run and its value file, then syncs the directory, then commits the manifest', async () => {
     const { trace, stats } = await traceBusyStore();
     expect(stats.flushes).toBeGreaterThan(3);
     expect(stats.compactions).toBeGreaterThan(2);
@@ -86,7 +86,7 @@ describe('the order of disk calls', () => {
     expect(files).toBeGreaterThan(stats.flushes + stats.compactions);
   });
 
-  it('for removals: a file is removed only after a commit that makes it obsolete', async () => {
+  it('removes a file only after a commit that makes it obsolete', async () => {
     const { trace } = await traceBusyStore();
     // Ignore files that were never committed, such as the output of a compaction that close() cancelled.
     const committed = new Set(trace.flatMap((event) => (event.kind === 'commit' ? event.edit.addedRuns : [])));
@@ -109,7 +109,7 @@ describe('the order of disk calls', () => {
     expect(removed).toBeGreaterThan(10);
   });
 
-  it('for a segment: the file and its directory are synced before its first group is written', async () => {
+  it('syncs a segment and its directory before the first group is written', async () => {
     const { trace } = await traceBusyStore();
     const segments = trace.flatMap((event) => {
       return event.kind === 'call' && event.operation === 'create' && event.path.endsWith('.log') ? [event.path] : [];
@@ -127,7 +127,7 @@ describe('the order of disk calls', () => {
     }
   });
 
-  it('for a group: one write, one sync, then the acknowledgement', async () => {
+  it('writes and syncs each group once, and only then acknowledges it', async () => {
     const { trace, stats, bursts } = await traceBusyStore();
     expect(stats.groups).toBe(bursts);
     let unsynced = 0;

@@ -84,7 +84,7 @@ it('erase() of a manifest file refuses a page whose parts do not add up, and lea
   await new Runs().change(manifest, 1, 0);
   await eraseAll(manifest);
   const damaged = readFileSync(path);
-  // The second page is the table of the state. Without its count of rows, its row would seem unused.
+  // The second page holds the state table. With its row count set to 0, the bytes of its row would seem unused.
   damaged.writeUInt16BE(0, 4096 + 3);
   writeFileSync(path, damaged);
   for (let attempt = 0; attempt < 2; attempt++)

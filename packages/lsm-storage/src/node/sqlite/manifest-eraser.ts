@@ -33,7 +33,7 @@ export class ManifestEraser {
     return true;
   }
 
-  /** Call it before each edit, because an edit moves rows. */
+  /** Restarts the erasure. Call it before each edit, because an edit moves rows. */
   restart(): void {
     this.#steps = undefined;
   }
@@ -55,7 +55,7 @@ export class ManifestEraser {
       if (++pages % PAGES_PER_STEP === 0) yield await promisify(fdatasync)(this.#file);
     }
     await promisify(fdatasync)(this.#file);
-    // SQLite would write the old bytes again from its cache.
+    // Drop SQLite's page cache, from which SQLite would otherwise write the old bytes again.
     this.#database.pragma('shrink_memory');
   }
 

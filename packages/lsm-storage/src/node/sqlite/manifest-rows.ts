@@ -121,7 +121,7 @@ function assertNumbers(what: string, row: object): void {
   }
 }
 
-/** SQLite returns a `Buffer` with its own memory. A plain view of it keeps readers monomorphic. */
+/** Converts a `Buffer` from SQLite to a plain `Uint8Array` without copying, so that V8 sees only one array type in the readers. */
 function plain(bytes: Uint8Array): Uint8Array {
   if (!(bytes instanceof Uint8Array)) throw corrupt('a row lacks bytes');
   return new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length);

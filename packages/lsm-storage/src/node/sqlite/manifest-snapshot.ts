@@ -46,7 +46,7 @@ async function openCopyOnDisk(directory: string): Promise<Manifest> {
     refuseForeignLogOf(join(copy, MANIFEST_FILE));
     return new SqliteManifest(openAsOneFile(join(copy, MANIFEST_FILE)), copiesIn(directory));
   } finally {
-    // The open database can be read without its name.
+    // The files can be removed now, because the open database stays readable without its name.
     await rm(copy, { recursive: true, force: true });
   }
 }

@@ -23,7 +23,7 @@ async function countObjects(commits: number): Promise<{ made: number; collected:
   const prototype = Object.getPrototypeOf(native) as Record<'prepare' | 'backup', (...values: unknown[]) => object>;
   const { prepare, backup } = prototype;
   const objects: WeakRef<object>[] = [];
-  // A spy of Vitest would keep the objects alive.
+  // This wrapper replaces a Vitest spy, which would keep the objects alive.
   const watched = (make: typeof prepare) =>
     function (this: object, ...values: unknown[]): object {
       const made = make.apply(this, values);

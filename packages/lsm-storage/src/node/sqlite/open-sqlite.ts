@@ -18,7 +18,7 @@ const KEPT = Symbol.for('@kv/lsm-storage.keptObjects');
 /** @param source a path, `:memory:`, or the bytes of a database to be held in memory */
 export function openSqlite(...[source, options]: ConstructorParameters<typeof Database>): SqliteDatabase {
   const node = Number.parseInt(process.versions.node, 10);
-  // Version 13 added this method. Asking for it loads no compiled code, and works in a bundle.
+  // Version 13 added `explain`. Testing for that method loads no compiled code, and works in a bundle.
   const isVersion12 = !('explain' in Database.prototype);
   // Version 13 declares Node 22, so npm installs it there. But Node has Node-API 10 only from 22.14 and 23.6 on.
   if (!isVersion12 && Number(process.versions.napi) < 10) {

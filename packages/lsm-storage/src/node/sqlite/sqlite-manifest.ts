@@ -88,7 +88,10 @@ export class SqliteManifest implements Manifest {
   readonly #options: SqliteManifestOptions;
   readonly #statements: Map<string, SqliteStatement> = new Map();
   #selectPage: SqliteStatement | undefined;
-  /** Updated by each edit, so that a commit reads no rows. `undefined` after a failed edit: the next commit rereads the rows. */
+  /**
+   * The row checksums, updated by each edit so that a commit reads no rows. `undefined` after a failed edit: the next commit rereads the
+   * rows.
+   */
   #checksums: Checksums | undefined;
   #swept = false;
   /** Resolves when the copy in progress has ended. Never rejects. */
@@ -248,7 +251,7 @@ export class SqliteManifest implements Manifest {
     return { ...position, runs, valueFiles: valueFileRows.map(valueFileOfRow), openings: openingsOfRow(state) };
   }
 
-  /** No reader can still use a run that was removed before this opening. */
+  /** Forgets the runs that were removed before this opening, because no reader can still use them. */
   #forgetRemovedRuns(): void {
     const removed = this.#all('SELECT DISTINCT run FROM page WHERE run NOT IN (SELECT number FROM run)');
     if (removed.length > 0) this.#run('DELETE FROM page WHERE run NOT IN (SELECT number FROM run)');
@@ -303,7 +306,7 @@ export class SqliteManifest implements Manifest {
     const row = rowOfRun(added);
     this.#insert('run', row);
     checksums.runs.add(number, row.checksum);
-    // A run may point to every value file.
+    // Prepare the statement once, because a run may point to every value file.
     const insert = this.#statement(
       'INSERT INTO run_reference (run, file, value_count, value_bytes) VALUES (?, ?, ?, ?)',
     );

@@ -138,7 +138,7 @@ function* overflowPages(visit: Visit, overflow: Overflow, usableBytes: number): 
   }
 }
 
-/** Returns the number and the offset behind it. */
+/** Decodes a varint. Returns its value and the offset after it. */
 function varintAt(page: Buffer, start: number): [value: number, end: number] {
   let value = 0;
   for (let at = start; at < start + 8; at++) {

@@ -10,7 +10,7 @@ it('diskSpaceOf counts blocks in units of frsize if Node.js reports it', () => {
   expect(spaceWith({ bsize: 1_048_576, frsize: 512 })).toEqual({ free: 1536, total: 5120 });
 });
 
-it.runIf(process.platform === 'linux')('diskSpaceOf asks stat if bsize may be a transfer size', () => {
+it.runIf(process.platform === 'linux')('diskSpaceOf runs `stat` if bsize may be a transfer size', () => {
   const { bsize } = statfsSync(tmpdir());
   expect(spaceWith({ bsize: 256 * bsize })).toEqual({ free: 3 * bsize, total: 10 * bsize });
 });

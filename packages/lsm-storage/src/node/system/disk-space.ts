@@ -27,7 +27,7 @@ function blockBytesOf(folder: string, { bsize, frsize = 0 }: StatsFs & { readonl
   return bytes;
 }
 
-/** Undefined if the system lacks the program `stat`. */
+/** Runs the program `stat` to get the block size. Returns `undefined` if the system lacks that program. */
 function askStat(folder: string): number | undefined {
   try {
     return Number(execFileSync('stat', ['-f', '-c', '%S', folder], { encoding: 'utf8', stdio: 'pipe' })) || undefined;

@@ -10,7 +10,7 @@ export async function linkOrCopy(from: string, to: string, makeLink: typeof link
   try {
     await makeLink(from, to);
   } catch {
-    // Systems report missing link support with many codes. Any other obstacle makes the copy fail too.
+    // Fall back to a copy after any error, because systems report missing link support with many codes. Any other cause fails the copy too.
     await copyFile(from, to, constants.COPYFILE_EXCL | constants.COPYFILE_FICLONE);
     try {
       await syncFile(to, 'r+');

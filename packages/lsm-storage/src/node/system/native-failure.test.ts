@@ -35,7 +35,7 @@ it.each([
   expect(message).not.toContain('npm pkg');
 });
 
-it('a project in a directory named lib is no global installation', () => {
+it('a project in a directory named lib does not count as a global installation', () => {
   const folder = mkdtempSync(join(tmpdir(), 'kv-project-'));
   onTestFinished(() => rmSync(folder, { recursive: true }));
   mkdirSync(join(folder, 'lib'));

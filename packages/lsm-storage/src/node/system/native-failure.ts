@@ -11,7 +11,10 @@ const BOTH = 'better-sqlite3 zstd-napi';
 interface Remedies {
   /** npm 12, pnpm 10 and Yarn 4 run only the install scripts that are allowed. */
   readonly runScripts: string;
-  /** A rebuild would download the same binary again, and better-sqlite3 13 has its binary in its package. */
+  /**
+   * The remedy for an older libc. A rebuild would not help: it downloads the same binary again, and better-sqlite3 13 ships its binary in
+   * its package.
+   */
   readonly forOlderLibc: Readonly<Record<NativeModule, string>>;
 }
 

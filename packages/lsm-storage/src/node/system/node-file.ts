@@ -136,8 +136,8 @@ export class NodeFile implements StorageFile {
   }
 
   /**
-   * The error does not say whether the write or its sync failed. Linux reports a failed sync to every open descriptor of
-   * the file, so a sync of the other one tells.
+   * Finds out whether the write or its sync failed, which the error does not say. Linux reports a failed sync to every open descriptor of
+   * the file, so a sync of the main descriptor shows it.
    */
   async #syncedWriteFailed(cause: unknown): Promise<never> {
     try {
@@ -177,7 +177,7 @@ export class NodeFile implements StorageFile {
     }
   }
 
-  /** A closed descriptor's number may already belong to another file. */
+  /** Throws if the file is closed, because a closed descriptor's number may already belong to another file. */
   #assertOpen(): void {
     if (this.#closed) throw new StorageError('IO_ERROR', `${this.path} was closed`);
   }

@@ -9,7 +9,7 @@ import { dirname, join } from 'node:path';
 import { inBatches } from '../../core/base/in-batches.ts';
 import { isStoreFile } from '../../core/io/file-names.ts';
 
-/** The umask restricts these further. */
+/** The permissions for new files and directories. The umask restricts them further. */
 export interface Modes {
   readonly file: number;
   readonly directory: number;
@@ -19,7 +19,10 @@ const SET_GROUP_ID = 0o2000;
 const FOR_OWNER: Modes = { file: 0o600, directory: 0o700 };
 const FOR_GROUP: Modes = { file: 0o660, directory: 0o770 };
 
-/** An operator sets the set-group-ID bit to share a directory with its group. Without it, the group may be all users. */
+/**
+ * Returns the permissions for a directory's files. The group gets access only if an operator has set the set-group-ID bit, because the
+ * group may otherwise include all users.
+ */
 export function modesIn(directory: string): Modes {
   try {
     return statSync(directory).mode & SET_GROUP_ID ? FOR_GROUP : FOR_OWNER;
@@ -36,13 +39,13 @@ export function createForSqlite(path: string): void {
   try {
     closeSync(openSync(path, 'wx', modesIn(dirname(path)).file));
   } catch {
-    // The file exists, or SQLite reports why it cannot be created.
+    // Ignore the error: either the file exists, or SQLite will report why it cannot be created.
   }
 }
 
 /**
- * Takes the permissions of other users from the existing files and subdirectories of a store, such as those of a copy.
- * Never fails: a file may belong to another user, and some file systems have no modes.
+ * Removes other users' permissions from the existing files and subdirectories of a store, such as those of a copy. Never fails: a file may
+ * belong to another user, and some file systems have no modes.
  */
 export async function makePrivate(directory: string): Promise<void> {
   const forbidden = 0o777 & ~modesIn(directory).directory;

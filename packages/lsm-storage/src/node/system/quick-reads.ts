@@ -4,14 +4,14 @@
  * slow reads spend a budget, which quick reads and elapsed time refill. While it is negative, all reads go to the pool.
  */
 
-/** A slower read went to the disk, or the thread was descheduled. */
+/** A read that takes longer than this went to the disk, or the thread was descheduled. */
 const SLOW_MS = 0.05;
-/** A quick read earns a part of the time that it saves. */
+/** The credit that a quick read earns towards slow reads: a part of the time that it saves. */
 const EARNED_MS = 0.01;
 /** The share of the time that may go to finding out whether reads are quick again. */
 const TRIAL_SHARE = 0.01;
 const MAX_BUDGET_MS = 10;
-/** Five seconds pay off the debt of even a very long read. */
+/** The time debt of slow reads is capped, so that even a very long read stops synchronous reads for at most five seconds. */
 const MAX_DEBT_MS = 50;
 
 export class QuickReads {

@@ -10,7 +10,7 @@ import { isShortage, type StorageError } from '../../core/base/errors.ts';
 import { MANIFEST_FILE, NEW_MANIFEST_FILE, temporaryFileName } from '../../core/io/file-names.ts';
 import { errnoOf, fileError } from './file-errors.ts';
 
-/** Larger than most manifest edits. */
+/** The size of the probe write, which is larger than most manifest edits. */
 const PROBED_BYTES = 1024 * 1024;
 /** SQLite opens three files at once: a database, its log and its directory. */
 const PROBED_FILES = 3;
@@ -19,7 +19,7 @@ const PROBED_FILES = 3;
 export function shortageBehind(cause: unknown, directory: string): StorageError | undefined {
   const code = errnoOf(cause);
   try {
-    // A crash may leave this file in a checkpoint. With a file of this name the checkpoint counts as unfinished.
+    // A crash may leave the probe file in a checkpoint. The probe has this name so that the checkpoint then counts as unfinished.
     const probe = join(directory, temporaryFileName(NEW_MANIFEST_FILE));
     if (code === 'SQLITE_IOERR_WRITE') writeProbe(probe, PROBED_BYTES);
     if (code.startsWith('SQLITE_CANTOPEN')) {

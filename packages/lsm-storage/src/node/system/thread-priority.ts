@@ -1,12 +1,12 @@
 import { getPriority, setPriority } from 'node:os';
 
-/** Ten steps of nice leave a thread about a tenth of a core that another thread wants too. */
+/** The nice value is raised by this much, which leaves a thread about a tenth of a core that another thread wants too. */
 const NICE_STEPS = 10;
 const MAX_NICE = 19;
 
 /**
- * Puts the calling worker thread below the main thread. It does nothing outside Linux, where a priority belongs to the
- * whole process.
+ * Lowers the priority of the calling worker thread. It does nothing outside Linux, because other systems set a priority for the whole
+ * process.
  */
 export function lowerThreadPriority(): void {
   if (process.platform !== 'linux') return;

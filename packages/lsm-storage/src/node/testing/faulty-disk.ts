@@ -8,7 +8,7 @@ import { closeSync, openSync, readSync, writeFileSync, writeSync } from 'node:fs
 import { constants } from 'node:os';
 import { join } from 'node:path';
 
-/** In the order of `enum call`. */
+/** The intercepted calls, in the order of `enum call` in the C file. */
 const CALLS = [
   'open64',
   'write',
@@ -24,7 +24,7 @@ const CALLS = [
   'pread64',
   'preadv64',
 ] as const;
-/** In the order of `enum action`. */
+/** The fault actions, in the order of `enum action` in the C file. */
 const ACTIONS = ['pass', 'fail', 'half-then-fail', 'half', 'fill', 'kill'] as const;
 
 export type DiskCall = (typeof CALLS)[number];

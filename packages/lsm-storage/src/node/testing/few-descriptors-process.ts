@@ -46,7 +46,7 @@ for (let number = VALUES; codes.size === 0; number++) {
 }
 await allowDescriptors('');
 await storage.put(key(VALUES), value(VALUES));
-// The flush under way may have begun when there was no descriptor.
+// The first flush may fail, because it may have begun while no descriptor was free.
 await storage.flush().catch(() => undefined);
 await storage.flush();
 say(`refused with ${[...codes].join()}, then ${storage.stats().state}`);

@@ -17,7 +17,7 @@ export interface FillAndDrop {
   /** The size of the store on the full disk, and how much of that the drop freed. */
   readonly fullBytes: number;
   readonly freedBytes: number;
-  /** The bytes that compactions wrote to free it. */
+  /** The bytes that compactions wrote to free that space. */
   readonly rewrittenBytes: number;
   /** The keys that the store took afterwards. */
   readonly laterKeys: number;
@@ -42,7 +42,7 @@ const cheap = { compression: 'none', durability: 'none', scaling: 8 } as const;
 const engine = await openStorage(join(disk, 'store'), { ...cheap, memoryBudget: Number(memoryBudget) });
 
 let keys = 0;
-// A compaction may fill the disk for a moment, so go on until a store at rest takes almost nothing.
+// A compaction may fill the disk for a moment, so keep writing until the store accepts almost no more keys after its compactions.
 for (let before = -1; keys > 1.001 * before; await finishCompactions()) {
   before = keys;
   keys += await write(keys, Infinity);

@@ -87,7 +87,7 @@ async function fillUnderCompaction(engine: StorageEngine): Promise<void> {
     await engine.flush();
   }
   const before = new Set(runs());
-  // Room for a part of the merged run.
+  // Leave room for only a part of the merged run.
   ballast.leave(MIB / 4);
   assert.equal(await codeOf(() => engine.compact()), 'DISK_FULL');
   assert.equal(engine.stats().state, 'open');
@@ -138,7 +138,7 @@ async function emptyByDeletions(engine: StorageEngine): Promise<void> {
     assert.equal(await ledger.write(engine, [marked]), undefined);
     assert.equal(await ledger.write(engine, deletion()), undefined);
     ledger.assertRead(engine);
-    // More than 4 MiB, since smaller stores have no reserve.
+    // Write more than 4 MiB, because smaller stores have no reserve.
     for (let i = 0; i < 300; i++) while ((await write(engine, 20_000)) !== undefined) await pause(20);
     while (engine.stats().reserveBytes === 0) await pause(20);
   }

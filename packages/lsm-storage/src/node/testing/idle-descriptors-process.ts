@@ -8,7 +8,7 @@ import { NodeFileSystem } from '../node-file-system.ts';
 import { isOutOfDescriptors } from '../system/file-errors.ts';
 
 const [, , directory = ''] = process.argv;
-// Node opens a descriptor at the first use of this stream, which must not be one that an idle file gave up.
+// Open stdout now. Node opens a descriptor at its first use, which must not take a descriptor that an idle file has freed.
 const { stdout } = process;
 const fileSystem = new NodeFileSystem(directory);
 await (await fileSystem.open('file', 'create')).close();

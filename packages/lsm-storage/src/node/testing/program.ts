@@ -16,7 +16,7 @@ export interface Program {
 }
 
 const source = join(import.meta.dirname, '../..');
-/** Inside the package, so that a bundle finds node_modules. */
+/** Bundles are written inside the package, so that they find node_modules. */
 const bundles = join(source, '../out-tsc/programs');
 const programs = new Map<string, Promise<Program>>();
 
@@ -32,7 +32,7 @@ export function programOf(script: string): Promise<Program> {
 
 async function bundle(script: string): Promise<Program> {
   const file = join(bundles, `${basename(script, '.ts')}.js`);
-  // Another test file may be running the same script, so the bundle appears in one step.
+  // Write to a temporary name and rename, because another test file may be running the same script.
   const draft = `${file}.${randomUUID()}`;
   mkdirSync(bundles, { recursive: true });
   const plugins = [{ name: 'built-engine', resolveId: builtImport }];

@@ -11,12 +11,12 @@ export interface TemporaryDirectory extends AsyncDisposable {
 }
 
 export async function temporaryDirectory(parent: string = tmpdir()): Promise<TemporaryDirectory> {
-  // Tests compare this path with those of open files, which have no links.
+  // Resolve symbolic links, because tests compare this path with the real paths of open files.
   const path = await mkdtemp(join(await realpath(parent), 'lsm-storage-'));
   return { path, [Symbol.asyncDispose]: () => rm(path, { recursive: true, force: true }) };
 }
 
-/** For tests that open many small stores, and would mostly wait for syncs. Only the soak runs them on a disk. */
+/** Creates a directory in memory, for tests that open many small stores and would mostly wait for syncs. A soak run uses the disk. */
 export function memoryDirectory(): Promise<TemporaryDirectory> {
   return temporaryDirectory(!soak.on && existsSync('/dev/shm') ? '/dev/shm' : tmpdir());
 }
