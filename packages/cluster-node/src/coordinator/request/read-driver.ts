@@ -115,8 +115,9 @@ export abstract class ReadDriver<
       call.speed?.isStalled(measureOf(spare, call), call.askedAt, now) === true;
     const isLate = (call: ReplicaCall): boolean =>
       call.speed?.isLate(measureOf(spare, call), call.askedAt, now, options.hedgeAfterMs) === true;
-    const askedAt = this.#awaited.at(-1)?.askedAt ?? this.requestContext.startedAt;
-    const halfTime = (this.requestContext.startedAt + this.requestContext.deadline) / 2;
+    const { startedAt, deadline, firstDeadline = deadline } = this.requestContext;
+    const askedAt = this.#awaited.at(-1)?.askedAt ?? startedAt;
+    const halfTime = (startedAt + firstDeadline) / 2;
     const checkAt = Math.max(nextHedgeCheck(askedAt, now), askedAt + this.#hedgeDelayMs(now));
     this.#hedgeAt = now < halfTime ? Math.min(checkAt, halfTime) : checkAt;
     // Without one hedge beyond all limits, a lost message could time out a read that the other owners can serve.

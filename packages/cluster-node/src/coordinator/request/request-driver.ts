@@ -36,6 +36,8 @@ export interface RequestContext<Plan extends ReplicaPlan> {
   readonly startedAt: number;
   /** Monotonic milliseconds. */
   readonly deadline: number;
+  /** The earliest deadline of the gets that share this read. The read hedges in time for that get. Default: `deadline`. */
+  readonly firstDeadline?: number | undefined;
   /** The wall time against which values expire, in milliseconds since 1970. It is fixed for the whole request. */
   readonly nowMs: number;
   readonly origin?: Origin | undefined;

@@ -80,6 +80,29 @@ describe.each(['default', 'strong', 'siblings'])('gets of one key in the keyspac
     expect(ends.slice(3).map(textOf)).toEqual(Array.from({ length: 97 }, () => 'value'));
   });
 
+  it('hedge in time for the shortest timeout, if the owner that was asked stays silent', async () => {
+    await write('value');
+    for (let get = 0; get < 10; get += 1)
+      await cluster.get(at, 'hot', { keyspace, r: keyspace === 'strong' ? undefined : 3 });
+    holdAnswers();
+    begin(2, { keyspace });
+    // These reads are stuck too, and use up the budget for hedges.
+    for (let key = 0; key < 10; key += 1) begin(1, { keyspace, key: Buffer.from(`other-${key}`) });
+    await cluster.elapse(250);
+    let silent: string | undefined;
+    at.intercept = (frame, from) => {
+      if (/^(replica-read|register-query)-reply$/.test(decodeFrame(frame).message.type)) silent ??= from;
+      if (from !== silent) at.node?.receive(from, frame);
+    };
+    const [patient, hurried] = [begin(1, { keyspace, timeoutMs: 5000 }), begin(1, { keyspace, timeoutMs: 40 })];
+    for (let ms = 0; ms < 45; ms += 1) {
+      cluster.time.advance(1);
+      await deliverFrames();
+    }
+    expect(silent).toBeDefined();
+    expect([...hurried, ...patient].map(textOf)).toEqual(['value', 'value']);
+  });
+
   it('see a write that was acknowledged while older reads ran', async () => {
     await write('old');
     holdAnswers();

@@ -91,7 +91,7 @@ export class SharedGets<Result> {
   }
 
   /** Runs a read. When it ends, the groups that wait for its key begin. */
-  #read(checksum: number, context: ReadContext, done: ReadDone<Result>): void {
+  #read(checksum: number, context: ReadContext, done: ReadDone<Result>, firstDeadline?: number): void {
     const { keyspaceId, plan, planAgain, startedAt, deadline, nowMs, origin, refused: refuse } = context;
     this.#running.set(checksum, (this.#running.get(checksum) ?? 0) + 1);
     let isRunning = true;
@@ -108,7 +108,11 @@ export class SharedGets<Result> {
       };
     const refused = refuse && ending(refuse);
     try {
-      this.reader.read({ keyspaceId, plan, planAgain, startedAt, deadline, nowMs, origin, refused }, ending(done));
+      const read =
+        firstDeadline === undefined
+          ? { keyspaceId, plan, planAgain, startedAt, deadline, nowMs, origin, refused }
+          : { keyspaceId, plan, planAgain, startedAt, deadline, nowMs, origin, refused, firstDeadline };
+      this.reader.read(read, ending(done));
     } catch (error) {
       ending(() => undefined)();
       throw error;
@@ -151,7 +155,7 @@ export class SharedGets<Result> {
     const leader = gets.reduce((a, b) => (b.context.deadline > a.context.deadline ? b : a));
     const others = gets.filter((get) => get !== leader);
     const wake = (now: number): void => this.#expire(followers, now);
-    const followers: Group<Result> = { gets: others, operationId: 0, wakesAt: firstDeadline(others), wake };
+    const followers: Group<Result> = { gets: others, operationId: 0, wakesAt: earliestDeadline(others), wake };
     const { keyspaceId, planAgain, deadline } = leader.context;
     const startedAt = clock.monotonicMs();
     const origin = originAt(startedAt, leader.context, others.length > 0);
@@ -176,13 +180,14 @@ export class SharedGets<Result> {
       throw error;
     }
     const nowMs = this.reader.nowMs();
-    this.#read(checksum, { keyspaceId, plan, planAgain, startedAt, deadline, nowMs, origin, refused }, done);
+    const context = { keyspaceId, plan, planAgain, startedAt, deadline, nowMs, origin, refused };
+    this.#read(checksum, context, done, followers.wakesAt < deadline ? followers.wakesAt : undefined);
   }
 
   #expire(group: Group<Result>, now: number): void {
     const late = group.gets.filter(({ context }) => context.deadline <= now);
     group.gets = group.gets.filter(({ context }) => context.deadline > now);
-    group.wakesAt = firstDeadline(group.gets);
+    group.wakesAt = earliestDeadline(group.gets);
     for (const get of late) this.#fail(get, 'timed-out');
   }
 
@@ -215,7 +220,7 @@ function isSameRead<Result>(
   );
 }
 
-function firstDeadline(gets: readonly { readonly context: ReadContext }[]): number {
+function earliestDeadline(gets: readonly { readonly context: ReadContext }[]): number {
   return gets.reduce((first, { context }) => Math.min(first, context.deadline), Number.POSITIVE_INFINITY);
 }
 

@@ -39,7 +39,8 @@ export class StrongRead extends ReadDriver<Effect, RegisterAnswer, StrongDepende
     this.machine = this.dependencies.strategies.registerRead(new Voters(this.plan.replicas));
     this.#ledger = new RequestLedger(this.plan, now);
     this.#responders.clear();
-    this.lateAt = now + patienceMs(this.dependencies, this.requestContext.deadline - now);
+    const { deadline, firstDeadline = deadline } = this.requestContext;
+    this.lateAt = now + patienceMs(this.dependencies, firstDeadline - now);
     return this.machine.start();
   }
 
