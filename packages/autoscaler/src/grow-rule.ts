@@ -6,7 +6,7 @@ import { totalOf } from './demand.ts';
 import { figures, inSeconds, ofOne, percent } from './describe.ts';
 import { describeAverage, type Group } from './group.ts';
 import { type Slot, slotsToAdd, type Utilisation } from './history.ts';
-import { isOwnerBusiest, sizeBesideHotSpot } from './hot-spot.ts';
+import { isHotSpotCause, sizeBesideHotSpot } from './hot-spot.ts';
 import type { Measure } from './options.ts';
 import type { Placement } from './placement.ts';
 import type { Decision, Hold } from './situation.ts';
@@ -130,7 +130,7 @@ export class GrowRule {
       return { members, rule: 'steady', because, hold };
     }
     // This size is bounded, so it needs no trial. A trial would fail too, because saturated owners show no relief.
-    if (besideHotSpot !== undefined && isOwnerBusiest(measure, group) && !this.#hasGrownInVain)
+    if (besideHotSpot !== undefined && isHotSpotCause(measure, group) && !this.#hasGrownInVain)
       return { members: besideHotSpot, rule: measure, because };
     // The cause may be one slow disk or one greedy client. Without this check, it would grow the cluster to its maximum.
     const isTrial = !isHigh || measure === 'refused' || this.#hasGrownInVain;

@@ -5,6 +5,8 @@ import type { Measure } from './options.ts';
 
 /** Growth ends when other keys cause less than this share of the owners' load. */
 const minOtherShare = 1 / 6;
+/** One owner may coordinate all requests for a hot spot. But the hot spot loads the disks of all its owners. */
+const processorMeasures: readonly Measure[] = ['operations', 'loop', 'overloaded'];
 
 /**
  * Returns the size at which the owners of the hot spot reach the target, or have little else to lose. Returns undefined unless the hot
@@ -23,9 +25,13 @@ export function sizeBesideHotSpot(measure: Measure, { history, placement, situat
   return placement.sizeFor(allOthers / Math.max(othersAtTarget, (hot * minOtherShare) / (1 - minOtherShare)));
 }
 
-/** False if the busiest member does not own the hot spot. Its load then has another cause, such as a slow disk or a greedy client. */
-export function isOwnerBusiest(measure: Measure, { history, situation: { hotSpot, loads } }: Group): boolean {
+/** False if the load of the busiest member has another cause than the hot spot, such as a slow disk or a greedy client. */
+export function isHotSpotCause(measure: Measure, { history, situation }: Group): boolean {
+  const { hotSpot, loads, copies = 1 } = situation;
   const { members, peak } = history.recent[measure];
   const owners = hotSpot?.owners;
-  return owners === undefined || loads.some(({ name = '' }, at) => members[at] === peak && owners.includes(name));
+  const ofOwners = members.filter((_, at) => owners === undefined || owners.includes(loads[at]?.name ?? ''));
+  if (!ofOwners.includes(peak)) return false;
+  const busyOwners = ofOwners.filter((each) => each > 1).length;
+  return processorMeasures.includes(measure) || busyOwners >= Math.min(2, owners?.length ?? copies);
 }

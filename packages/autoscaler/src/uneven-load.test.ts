@@ -133,20 +133,26 @@ describe('a hot spot', () => {
     expect(follow(2.4, 0.55)).toMatchObject({ members: 7, rule: 'steady' });
   });
 
-  it.each([{ diskLoad: 1 }, { loop: 1 }, { refused: 0.1 }])(
-    'is not blamed for %o at a member that does not own it, so one trial ends the growth',
-    (load) => {
-      const run = watch(100);
-      const popular = { ...hotSpot, share: 0.25, owners: ['node-2', 'node-3', 'node-4'] };
-      const decide = (members: number) => run(70, { loads: loadsOf(members, 1, load), hotSpot: popular });
-      expect(decide(12).members).toBe(13);
-      expect(decide(13)).toMatchObject({ members: 13, rule: 'uneven' });
-    },
-  );
+  it.each([
+    [{ diskLoad: 1 }, 'does not own it', 'node-4'],
+    [{ loop: 1 }, 'does not own it', 'node-4'],
+    [{ refused: 0.1 }, 'does not own it', 'node-4'],
+    [{ diskLoad: 1 }, 'owns it beside calm owners', 'node-1'],
+    [{ refused: 0.1 }, 'owns it beside calm owners', 'node-1'],
+  ])('is not blamed for %o at a member that %s, so one trial ends the growth', (load, _, owner) => {
+    const run = watch(100);
+    const popular = { ...hotSpot, share: 0.25, owners: ['node-2', 'node-3', owner] };
+    const decide = (members: number) => run(70, { loads: loadsOf(members, 1, load), hotSpot: popular });
+    expect(decide(12).members).toBe(13);
+    expect(decide(13)).toMatchObject({ members: 13, rule: 'uneven' });
+  });
 
-  it('gets its nodes at once if the busiest member owns it', () => {
+  it.each([
+    [3, { diskLoad: 0.85 }],
+    [1, { loop: 0.85 }],
+  ])('gets its nodes at once if %i of its owners have %o', (busy, load) => {
     const popular = { ...hotSpot, share: 0.55, owners: ['node-1', 'node-2', 'node-3'] };
-    expect(watch(100)(70, { loads: loadsOf(6, 1, { diskLoad: 0.85 }), hotSpot: popular }).members).toBe(13);
+    expect(watch(100)(70, { loads: loadsOf(6, busy, load), hotSpot: popular }).members).toBe(13);
   });
 
   it.each([
