@@ -26,9 +26,14 @@ export function hasSharedRack(members: Members): boolean {
 
 /** True if a member that joins beside others gets a part of their weight. */
 export function dividesWeights(state: TopologyState): boolean {
+  return hasDividedWeights(state) || !hasSharedRack(state.members);
+}
+
+/** True if the members of any machine divide its weight, or once did. */
+export function hasDividedWeights(state: TopologyState): boolean {
   // Release 0.10.0 drops the setting at a leave. A member that has given its name to its rack and a part of its weight to others remains.
   const hasDivided = state.members.some(({ name, rack, weight }) => rack === name && weight !== 1);
-  return settingTextsOf(state, prefix).includes(divided) || hasDivided || !hasSharedRack(state.members);
+  return settingTextsOf(state, prefix).includes(divided) || hasDivided;
 }
 
 /** Returns the members that divide one weight with a member at this place, which may be among them. */

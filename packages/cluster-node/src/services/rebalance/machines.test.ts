@@ -159,6 +159,12 @@ describe('a join beside the only member of a machine', () => {
     expect(state.owners).toContain(3);
   });
 
+  it('keeps the weight of a machine on which a member replaces that of another machine in its rack', () => {
+    const racks = clusterOf('a1 b1 c1 d1', true, (name) => (name === 'd1' ? { rack: 'a' } : {}));
+    const stateOf = (id: string) => (id === idOf('d1') ? 'down' : id === idOf('a2') ? 'unheard' : 'alive');
+    expect(weightsOn(settle(changeMembers(racks, { ...join('a2'), instead: 'd1' }, stateOf)), 'a')).toEqual([0.5, 0.5]);
+  });
+
   it('divides the weight after release 0.10.0 has dropped the setting', () => {
     const two = settle(joinAll(plain, 'a2'));
     const dropped = { ...two, elastic: { ...two.elastic!, spread: [] } };
