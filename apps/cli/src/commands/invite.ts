@@ -4,7 +4,7 @@
  */
 import { randomUUID } from 'node:crypto';
 import type { MemberConfig } from '@kv/cluster-node';
-import { askCluster, confirmSharing, layOutFilling } from '../admin/share-server.ts';
+import { askCluster, checkOwnServer, confirmSharing, layOutFilling } from '../admin/share-server.ts';
 import { ClusterFolder } from '../certificates/cluster-folder.ts';
 import { adviceForNewcomer } from '../certificates/data-centres.ts';
 import { layOutNewcomer, movedAddress } from '../certificates/first-members.ts';
@@ -75,6 +75,9 @@ export async function run({ options, args: [arg], kv, usage }: Invocation<Option
       throw usageError(`the ${members.length} nodes of ${asked} keep their ports: leave out the port`);
     }
     if (move !== undefined && folder.perMachine > 1) checkSameRack(folder, members, readServer(to ?? '').host);
+    else if (move !== undefined) {
+      for (const member of members) await checkOwnServer(folder, member, movedAddress(to ?? '', member), kv);
+    }
     for (const member of members) {
       if (move !== undefined) invited.push(await inviteMoved(folder, member, to ?? ''));
       else if (replace !== undefined) invited.push(await inviteNew(folder, heirOf(member, folder, to), member.name));

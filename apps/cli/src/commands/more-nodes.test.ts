@@ -1,7 +1,7 @@
 /** An operator gives the servers of a running cluster more nodes, by what the commands print. Nodes use real sockets. */
 // @module-tag thorough
 import { randomUUID } from 'node:crypto';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { connect, fromEnv } from '@kv/client-sdk';
@@ -156,4 +156,16 @@ it('kv invite asks before it gives a server of an autoscaled cluster a second no
     `node-2-2 ${second}:${own + 1}`,
     `node-2-3 ${second}:${own + 2}`,
   ]);
+});
+
+it('kv invite --move refuses the server of another node, unless that node moves first', async () => {
+  const port = await found([first, second, third]);
+  const listed = (): string => readFileSync(join(ca, 'cluster.json'), 'utf8');
+  const before = listed();
+  const { code, err } = await kv(`invite --move node-2 ${first}:${port}`);
+  expect(code).not.toBe(0);
+  expect(err).toMatch(/node-1 runs on 127\.0\.0\.1, which could then get two replicas of a key: .* first move node-1/);
+  expect(listed()).toBe(before);
+  await follow([`invite --move node-1 ${first}:${port}`, 'invite --move node-1 new.invalid']);
+  await follow([`invite --move node-2 ${first}:${port}`]);
 });
