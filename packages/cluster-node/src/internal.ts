@@ -49,7 +49,7 @@ export { viewKeyspace } from './cluster/topology/data-centres.ts';
 export { keyspaceNameForm } from './cluster/topology/keyspace-settings.ts';
 export { isRestoring, restoringName } from './cluster/topology/restoring-name.ts';
 export { checkTopologyConfig, nextName } from './cluster/topology/topology-config.ts';
-export { maxKeyBytes } from './coordinator/request/request-checks.ts';
+export { describeLargeValue, maxKeyBytes, maxValueBytesIn } from './coordinator/request/request-checks.ts';
 export { Admission } from './node/clients/admission.ts';
 export { BudgetShare, ByteBudget } from './node/clients/byte-budget.ts';
 export { Entrance } from './node/clients/entrance.ts';

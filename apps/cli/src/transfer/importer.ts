@@ -1,5 +1,6 @@
 /** Checks entries and writes them, many at once. */
 import { type Keyspace, type KeyspaceInfo, KvError, type SetOptions } from '@kv/client-sdk';
+import { describeLargeValue, maxValueBytesIn } from '@kv/cluster-node/internal';
 import { maxKeyBytes } from '@kv/wire/internal';
 import { failureOf } from '../data/failures.ts';
 import { InFlight } from '../data/in-flight.ts';
@@ -12,7 +13,7 @@ import { digestOf, SeenKeys } from './seen-keys.ts';
 
 export interface ImportTarget {
   readonly keyspace: Pick<Keyspace<Uint8Array>, 'set' | 'getSiblings'>;
-  readonly info: Pick<KeyspaceInfo, 'name' | 'conflict'>;
+  readonly info: Pick<KeyspaceInfo, 'name' | 'mode' | 'conflict' | 'replicas'>;
   /** For every write. `ttlMs` applies to values without a deadline. */
   readonly options: Pick<SetOptions, 'w' | 'level' | 'sloppy' | 'ttlMs'>;
   /** Is put before each key. */
@@ -135,12 +136,13 @@ export class Importer {
   }
 
   #flawOf({ key: own, values }: ImportEntry, key: Uint8Array): string | undefined {
-    const { name, conflict } = this.#target.info;
+    const { info } = this.#target;
+    const { name, conflict } = info;
     if (own.length === 0) return 'the key is empty';
     if (typeof own === 'string' && /\p{Surrogate}/u.test(own)) return 'the key has half a surrogate pair';
     if (key.length > maxKeyBytes) return `a key must not exceed ${maxKeyBytes} bytes, got ${key.length}`;
-    const large = values.find(({ bytes }) => bytes.length > maxValueBytes);
-    if (large !== undefined) return `a value must not exceed ${maxValueBytes} bytes, got ${large.bytes.length}`;
+    const large = values.find(({ bytes }) => bytes.length > maxValueBytesIn(info, maxValueBytes));
+    if (large !== undefined) return describeLargeValue(info, maxValueBytes, large.bytes.length);
     const early = values.find(({ expiresAt = Infinity }) => expiresAt < earliestDeadlineMs)?.expiresAt;
     if (early !== undefined) {
       const remedy = 'for a duration use --ttl, and for no deadline write 0';

@@ -329,7 +329,8 @@ it('refuses a first line that does not end', async () => {
 
 it('refuses a header with more columns than a value can hold', async () => {
   const wide = `id,a${','.repeat(2e5)}b`;
-  const refusal = 'the header has 200002 columns, but a value must not exceed 1 MiB';
+  const refusal =
+    'the header has 200002 columns, but a value must not exceed 1 MiB (less in a keyspace with siblings and more than 3 replicas)';
   expect(await read(`${wide}\n1,x`)).toEqual([`line 1: ${refusal}`]);
   expect(await read(`id,a\n${wide}\n1,x`)).toEqual([`line 2: ${refusal}`]);
 });

@@ -93,7 +93,7 @@ describe('an invalid request', () => {
       value: new Uint8Array(1024 * 1024 + 1),
       contentType: 'a/b',
     };
-    expect(() => a.node?.put(request, unheard, unheard)).toThrow(/at most 1048576 bytes, got 1048577/);
+    expect(() => a.node?.put(request, unheard, unheard)).toThrow(/must not exceed 1048576 bytes, got 1048577/);
     expect(() => a.node?.put({ ...request, value: bytesOf(''), contentType: 'é' }, unheard, unheard)).toThrow(
       RequestError,
     );
@@ -104,7 +104,7 @@ describe('an invalid request', () => {
     const alone = await TestCluster.start({ turn, members: 1, options });
     const value = new Uint8Array(1024 * 1024 + 1);
     const request = { keyspace: 'default', key: bytesOf('key'), value, contentType: 'text/plain' };
-    expect(() => alone.members[0]?.node?.put(request, unheard, unheard)).toThrow(/at most 1048576 bytes/);
+    expect(() => alone.members[0]?.node?.put(request, unheard, unheard)).toThrow(/must not exceed 1048576 bytes/);
     await alone.close();
   });
 

@@ -39,7 +39,7 @@ export async function run({ options, args: [url = '', ...others] }: Invocation<O
   const { keys, warnings } = await source.open();
   for (const warning of warnings) warn(warning);
   const result = isDryRun
-    ? await copy(source, keys, { ...nowhere, info: { name, conflict: 'last-write-wins' }, prefix, isDryRun })
+    ? await copy(source, keys, { ...nowhere, info: { ...plain, name }, prefix, isDryRun })
     : await withKeyspace(
         { ...options, keyspace: name, laterTimeoutMs: importTimeoutMs },
         ({ keyspace, info }) =>
@@ -61,6 +61,7 @@ export async function run({ options, args: [url = '', ...others] }: Invocation<O
 
 /** A dry run asks no cluster, because the keyspace may not exist yet. */
 const nowhere = { keyspace: {} as ImportTarget['keyspace'], options: {} };
+const plain = { mode: 'eventual', conflict: 'last-write-wins', replicas: 1 } as const;
 
 /** A node would create such a keyspace at its first command. The token of `client` may lack the permission. */
 async function createForRedis(client: KvClient, name: string, folder: string | undefined): Promise<void> {

@@ -1,4 +1,5 @@
 /** `kv put`: stores a value. */
+import { describeLargeValue } from '@kv/cluster-node/internal';
 import type { Invocation, Report } from '../../command-line/command.ts';
 import { type ConditionOptions, conditionsOf, type LevelOptions, levelsOf, readTtl } from '../../data/call-options.ts';
 import { intact, type KeyOptions, readKey } from '../../data/keys.ts';
@@ -23,12 +24,16 @@ export async function run({ options, args: [typed = '', given] }: Invocation<Opt
   const value = given === undefined ? await readInput() : Buffer.from(intact(given, 'pipe the value in'));
   const contentType = contentTypeOf(value, options.type);
   return withKeyspace(options, async ({ keyspace, info }) => {
+    if (value.length > maxValueBytes) {
+      throw new CommandError(describeLargeValue(info, maxValueBytes, 'more'), 'VALUE_TOO_LARGE');
+    }
     const write = { ...levelsOf(options, info), ...conditionsOf(options), ttlMs, contentType };
     const { context } = options.replace && info.conflict === 'siblings' ? await keyspace.getSiblings(key) : options;
     return reportWrite(await keyspace.set(key, value, { ...write, context }), options);
   });
 }
 
+/** Stops as soon as the input is too large for any keyspace. */
 async function readInput(): Promise<Uint8Array> {
   if (process.stdin.isTTY) warn('type the value, and end it with Ctrl-D');
   const chunks: Buffer[] = [];
@@ -36,12 +41,7 @@ async function readInput(): Promise<Uint8Array> {
   for await (const chunk of process.stdin as AsyncIterable<Buffer>) {
     chunks.push(chunk);
     length += chunk.length;
-    if (length > maxValueBytes) {
-      throw new CommandError(
-        `a value must not exceed ${maxValueBytes} bytes, but the input is larger`,
-        'VALUE_TOO_LARGE',
-      );
-    }
+    if (length > maxValueBytes) break;
   }
   return Buffer.concat(chunks);
 }

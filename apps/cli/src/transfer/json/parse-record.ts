@@ -1,5 +1,5 @@
 /** Parses the text of one JSON record. */
-import { BadLine, quoted, quotedNames } from '../entries/bad-line.ts';
+import { BadLine, valueRule, quoted, quotedNames } from '../entries/bad-line.ts';
 import type { TextRecord } from '../text/lines.ts';
 
 export type JsonObject = Readonly<Record<string, unknown>>;
@@ -12,7 +12,7 @@ export function parseRecord(record: TextRecord, maxMib: number): JsonObject {
   const { text } = record;
   const length = text.length > maxMib * 2 ** 20 ? leastBytes(text) : 0;
   if (length > maxMib * 2 ** 20) {
-    throw new BadLine(record, `the record has at least ${length} bytes, but a value must not exceed 1 MiB`);
+    throw new BadLine(record, `the record has at least ${length} bytes, but ${valueRule}`);
   }
   let parsed: unknown;
   try {

@@ -1,6 +1,6 @@
 /** Finds the header of a table below its title, and learns the delimiter from it. */
 import { CommandError, usageError } from '../../terminal/command-error.ts';
-import { BadLine, quoted, quotedNames } from '../entries/bad-line.ts';
+import { BadLine, valueRule, quoted, quotedNames } from '../entries/bad-line.ts';
 import type { Notes } from '../entries/notes.ts';
 import { lineEnd, Lines } from '../text/lines.ts';
 import type { Dialect, DialectsOf } from './dialects.ts';
@@ -82,8 +82,7 @@ export function columnOf(field: string, names: readonly string[]): number {
  */
 export function columnNames(cells: readonly string[], line: number, notes: Notes): string[] {
   const width = widthOf({ cells });
-  if (width > maxColumns)
-    throw new BadLine({ line }, `the header has ${width} columns, but a value must not exceed 1 MiB`);
+  if (width > maxColumns) throw new BadLine({ line }, `the header has ${width} columns, but ${valueRule}`);
   const named = cells.slice(0, width);
   if (named.includes('')) notes.add('unnamed-column', line);
   const names = new Set<string>();

@@ -1,5 +1,5 @@
 /** Cuts a text into records at its line ends, in bounded memory. LF, CRLF and CR each end a line. */
-import { BadLine, type Place } from '../entries/bad-line.ts';
+import { BadLine, valueRule, type Place } from '../entries/bad-line.ts';
 
 export interface TextRecord extends Place {
   /** Without its last line end. */
@@ -49,10 +49,7 @@ export class RecordText {
     this.#text = '';
     this.#length = 0;
     if (text.length === length) return { line, lastLine, text };
-    return new BadLine(
-      { line, lastLine },
-      `the record is longer than ${this.#maxMib} MiB, but a value must not exceed 1 MiB`,
-    );
+    return new BadLine({ line, lastLine }, `the record is longer than ${this.#maxMib} MiB, but ${valueRule}`);
   }
 }
 

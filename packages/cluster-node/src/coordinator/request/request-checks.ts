@@ -23,16 +23,29 @@ export function checkKey(key: Uint8Array): void {
 /** @throws RequestError VALUE_TOO_LARGE */
 export function checkValue(value: Uint8Array, maxBytes: number): void {
   if (value.length <= maxBytes) return;
-  throw new RequestError('VALUE_TOO_LARGE', `a value must have at most ${maxBytes} bytes, got ${value.length}`);
+  throw new RequestError('VALUE_TOO_LARGE', `a value must not exceed ${maxBytes} bytes, got ${value.length}`);
 }
 
 /** Like {@link checkValue}, but applies the limit of a keyspace with siblings if that is lower. */
 export function checkValueIn(keyspace: TopologyKeyspace, value: Uint8Array, maxBytes: number): void {
-  const maxSiblingBytes = kindOf(keyspace) === 'siblings' ? maxSetBytesFor(keyspace.replicas) : Infinity;
-  if (maxSiblingBytes >= maxBytes || value.length <= maxSiblingBytes) return checkValue(value, maxBytes);
-  const limit = `at most ${maxSiblingBytes} bytes in a keyspace with siblings and ${keyspace.replicas} replicas`;
+  if (value.length <= maxValueBytesIn(keyspace, maxBytes)) return;
+  throw new RequestError('VALUE_TOO_LARGE', describeLargeValue(keyspace, maxBytes, value.length));
+}
+
+type LimitedKeyspace = Pick<TopologyKeyspace, 'mode' | 'conflict' | 'replicas'>;
+
+/** Returns the size of the largest value of this keyspace. @param maxBytes the limit of the node */
+export function maxValueBytesIn(keyspace: LimitedKeyspace, maxBytes: number): number {
+  return kindOf(keyspace) === 'siblings' ? Math.min(maxBytes, maxSetBytesFor(keyspace.replicas)) : maxBytes;
+}
+
+/** @param got `more` if the value was not read to its end */
+export function describeLargeValue(keyspace: LimitedKeyspace, maxBytes: number, got: number | 'more'): string {
+  const limit = maxValueBytesIn(keyspace, maxBytes);
+  if (limit === maxBytes) return `a value must not exceed ${limit} bytes, got ${got}`;
+  const where = `in a keyspace with siblings and ${keyspace.replicas} replicas`;
   const why = 'the concurrent values of all replicas must fit into one record';
-  throw new RequestError('VALUE_TOO_LARGE', `a value must have ${limit}, got ${value.length}: ${why}`);
+  return `a value must not exceed ${limit} bytes ${where}, got ${got}: ${why}`;
 }
 
 /** @throws RequestError INVALID_CONTENT_TYPE */

@@ -10,6 +10,6 @@ it.each([
 ])('checkValueIn names the size that it accepts in a keyspace with %s and %i replicas', (conflict, replicas, limit) => {
   const keyspace = { mode: 'eventual', conflict, replicas } as TopologyKeyspace;
   const check = (bytes: number) => () => checkValueIn(keyspace, new Uint8Array(bytes), 2 ** 20);
-  for (const bytes of [limit + 1, 2 ** 21]) expect(check(bytes)).toThrow(`at most ${limit} bytes`);
+  for (const bytes of [limit + 1, 2 ** 21]) expect(check(bytes)).toThrow(`must not exceed ${limit} bytes`);
   expect(check(limit)).not.toThrow();
 });

@@ -2,9 +2,12 @@
 import type { IncomingMessage } from 'node:http';
 import type { HttpBindings } from '@hono/node-server';
 import type { ChangeRequest, ChangeResult, Entrance, GetResult, KeyWrite } from '@kv/cluster-node';
+import { describeLargeValue, maxValueBytesIn } from '@kv/cluster-node/internal';
+import type { TopologyKeyspace } from '@kv/wire';
 import type { Hono } from 'hono';
 import { describeRoute } from 'hono-openapi';
 import { type Answer, toResponse } from '../../../base/http-answer.ts';
+import { Problem } from '../../../base/problem-details.ts';
 import { enter, type EntranceDependencies, readAdmittedBody } from '../request/admission.ts';
 import { arrivalOf } from '../request/arrival.ts';
 import { operationIn } from '../request/idempotency-key.ts';
@@ -55,15 +58,19 @@ export function keyHandlers(dependencies: KeyRoutesDependencies): KeyHandlers {
       const { incoming } = env;
       const { request, ttlMs } = readPutRequest(incoming);
       const entrance = dependencies.entrance();
-      const share = await enter(env, entrance, 'put', request.keyspace, maxValueBytes);
-      const { mode, condition } = readWriteMode(incoming, entrance, request);
-      const value = await readAdmittedBody(incoming, entrance, share, request.keyspace, maxValueBytes);
-      request.tenant = share.tenant;
-      request.arrivedAt = arrivalOf(env.incoming);
-      const contentType = storedContentType(incoming.headers['content-type']);
-      const to = { type: 'put', value, contentType, ttlMs } as const;
-      const write = { request, mode, condition, to };
-      return { status: 204, headers: await writeKey(entrance, callerOf(incoming), write, nameOf) };
+      try {
+        const share = await enter(env, entrance, 'put', request.keyspace, maxValueBytes);
+        const { mode, condition } = readWriteMode(incoming, entrance, request);
+        const value = await readAdmittedBody(incoming, entrance, share, request.keyspace, maxValueBytes);
+        request.tenant = share.tenant;
+        request.arrivedAt = arrivalOf(env.incoming);
+        const contentType = storedContentType(incoming.headers['content-type']);
+        const to = { type: 'put', value, contentType, ttlMs } as const;
+        const write = { request, mode, condition, to };
+        return { status: 204, headers: await writeKey(entrance, callerOf(incoming), write, nameOf) };
+      } catch (error) {
+        throw withLimitOf(entrance.topology.keyspace(request.keyspace), maxValueBytes, incoming, error);
+      }
     },
 
     async DELETE(env) {
@@ -78,6 +85,18 @@ export function keyHandlers(dependencies: KeyRoutesDependencies): KeyHandlers {
       return { status: 204, headers: await writeKey(entrance, callerOf(incoming), write, nameOf) };
     },
   };
+}
+
+/** The limit of a value can be lower than the limit of a body. Returns any error but the refusal of a large body as it is. */
+function withLimitOf(
+  keyspace: TopologyKeyspace | undefined,
+  maxValueBytes: number,
+  incoming: IncomingMessage,
+  error: unknown,
+): unknown {
+  if (keyspace === undefined || !(error instanceof Problem) || error.code !== 'VALUE_TOO_LARGE') return error;
+  const detail = describeLargeValue(keyspace, maxValueBytes, Number(incoming.headers['content-length']) || 'more');
+  return new Problem(error.code, detail, { members: { maxBytes: maxValueBytesIn(keyspace, maxValueBytes) } });
 }
 
 /** Call it before the body is read. @throws Problem, RequestError if the keyspace cannot make such a write */
