@@ -47,4 +47,9 @@ describe('checkIgnoredBody', () => {
   ])('serves an increment%s with the body %s', async (query, body, sum) => {
     expect(String((await ask('POST', `${stock}/increment${query}`, body)).body)).toBe(sum);
   });
+
+  it.each([{}, { 'transfer-encoding': 'chunked' }])('serves an increment with a large body and %j', async (headers) => {
+    const event = JSON.stringify({ commits: 'x'.repeat(100_000) });
+    expect(String((await ask('POST', `${stock}/increment`, event, headers)).body)).toBe('11');
+  });
 });

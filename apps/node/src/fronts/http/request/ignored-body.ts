@@ -18,6 +18,7 @@ interface Parameter {
   readonly schema?: { readonly type?: string; readonly default?: unknown };
 }
 
+/** A larger body is no list of parameters, so it passes unread. */
 const maxBytes = 64 * 1024;
 
 export function hasBody({ headers }: IncomingMessage): boolean {
@@ -45,7 +46,8 @@ export const checkIgnoredBody: MiddlewareHandler<{ Bindings: HttpBindings }> = a
 
 /** `curl -d` labels JSON as a form, so the content decides how the body is read. */
 async function readFields(incoming: IncomingMessage): Promise<Iterable<readonly [string, unknown]>> {
-  const bytes = Buffer.from(await readBoundedBody(incoming, maxBytes));
+  const bytes = await readBoundedBody(incoming, maxBytes).then((body) => Buffer.from(body), passIfTooLarge);
+  if (bytes === undefined) return [];
   const type = incoming.headers['content-type'] ?? '';
   if (/^multipart\/form-data/i.test(type)) {
     return await new Response(bytes, { headers: { 'content-type': type } }).formData().catch((cause: unknown) => {
@@ -59,6 +61,11 @@ async function readFields(incoming: IncomingMessage): Promise<Iterable<readonly 
   } catch {
     return new URLSearchParams(bytes.toString().trim());
   }
+}
+
+function passIfTooLarge(error: unknown): undefined {
+  if (error instanceof Problem && error.code === 'VALUE_TOO_LARGE') return undefined;
+  throw error;
 }
 
 /** Makes the spellings of one name equal: `accept-data-loss` and `acceptDataLoss`, `ttl` and `ttlMs`, `dry` and `dryRun`. */
