@@ -9,6 +9,7 @@ import { type Entry, type Key, type Keyspace, KvError, type ScanEntry } from '..
 import { wrongType } from '../core/values/option-names.ts';
 import { encodeUtf8 } from '../core/values/utf8.ts';
 import { type AdapterName, isOwnedBy, markedType, ownerMark } from './adapter-marks.ts';
+import { type Described, describeValue } from './adapter-reads.ts';
 
 export type Found = Extract<Entry<unknown>, { found: true }>;
 
@@ -32,7 +33,6 @@ export interface FormerKey {
 
 /** For each prefix that was cleared, the newest version among the entries that were not deleted. */
 type Spared = Map<string, string>;
-type Described = Pick<ScanEntry<unknown>, 'contentType' | 'version'>;
 
 export function checkKeyspace(keyspace: Keyspace): void {
   if (typeof keyspace?.get !== 'function') throw wrongType('an adapter needs the result of kv.keyspace()', keyspace);
@@ -55,9 +55,11 @@ export class AdapterKeys {
     return ((await this.#visibleEntry(location.key)) ?? (await this.#formerEntry(location.former)))?.value;
   }
 
-  async has(location: KeyLocation): Promise<boolean> {
+  async has({ key, former }: KeyLocation): Promise<boolean> {
     try {
-      return (await this.get(location)) !== undefined;
+      const entry = await describeValue(this.#keyspace, key);
+      if (entry !== undefined && !(await this.#isHidden(key, entry))) return true;
+      return (await this.#formerEntry(former)) !== undefined;
     } catch (error) {
       if (isUndecodable(error)) return true;
       throw error;
@@ -144,7 +146,7 @@ export class AdapterKeys {
     return entry.found && !(await this.#isHidden(key, entry)) ? entry : undefined;
   }
 
-  async #isHidden(key: string, entry: Found): Promise<boolean> {
+  async #isHidden(key: string, entry: Described): Promise<boolean> {
     return key.startsWith(this.#prefix) && !this.#owns(key, entry) && hides(await this.#readSpared(), key, entry);
   }
 

@@ -30,7 +30,7 @@ import {
 import { stoppable } from '../operations/stoppable.ts';
 import { touch, type TouchOptions } from '../operations/touch.ts';
 import type { CurrentValue, UpdateResult } from '../operations/update.ts';
-import type { SiblingsAnswer } from '../operations/verdict.ts';
+import type { SiblingsAnswer, VersionedValue } from '../operations/verdict.ts';
 import type { WatchOptions } from '../operations/watch.ts';
 import { asKvError, atCaller, KvError, type Outcome } from '../values/errors.ts';
 import { withoutDate } from '../values/expiry.ts';
@@ -46,6 +46,13 @@ import { AtomicChange } from './atomic-change.ts';
 import { getAtomically, type GetManyOptions } from './atomic-read.ts';
 import { type ClusterView, PreparedCalls, viewForLocks } from './calls.ts';
 import type { KeyspaceOptions, UpdateOptions } from './keyspace-options.ts';
+
+/** An option of `has` for the adapters, which are bundled with another copy of this class. */
+export const onFound: unique symbol = Symbol.for('kv.onFound');
+export interface HasOptions extends ReadOptions {
+  /** Gets the version and the content type of the key's newest value. */
+  readonly [onFound]?: (newest: Pick<VersionedValue, 'version' | 'contentType'>) => void;
+}
 
 /** @typeParam ListedKey the type of the keys that `scan`, `scanPage` and `changes` return: `string` if all keys are text */
 export class Keyspace<Value = unknown, Input = Value, ListedKey extends Key = Key> {
@@ -102,10 +109,13 @@ export class Keyspace<Value = unknown, Input = Value, ListedKey extends Key = Ke
   async has(key: Key, options: ReadOptions = {}): Promise<boolean> {
     return await this.#calls.read('has', { key, options }, () => {
       const bytes = encodeKey(key);
-      return (call) =>
-        call.conflict === 'siblings'
-          ? call.readSiblings(bytes, options).then(({ siblings }) => siblings.length > 0)
-          : call.read(bytes, options, 'version').then(({ found }) => found);
+      return async (call) => {
+        const newest = await (call.conflict === 'siblings'
+          ? call.readSiblings(bytes, options).then(({ siblings }) => siblings.at(-1))
+          : call.read(bytes, options, 'version').then((answer) => answer.found && answer));
+        if (newest) (options as HasOptions)[onFound]?.(newest);
+        return !!newest;
+      };
     })();
   }
 

@@ -9,6 +9,7 @@ import { type Keyspace, KvError } from '../../core/index.ts';
 import { wrongType } from '../../core/values/option-names.ts';
 import { AdapterKeys, checkKeyspace, type KeyLocation } from '../adapter-keys.ts';
 import { isMarked } from '../adapter-marks.ts';
+import { readAll } from '../adapter-reads.ts';
 import { bareLocation, locationIn6, notePrefix, repeatingLocation } from './locations.ts';
 import { Users } from './users.ts';
 import { WriteOrder } from './write-order.ts';
@@ -120,7 +121,10 @@ export class KeyvKv extends EventEmitter {
   }
 
   async getMany<Value>(keys: string[]): Promise<(Value | undefined)[]> {
-    return await Promise.all(keys.map((key) => this.get<Value>(key)));
+    return await readAll(keys, (key) => {
+      const [values, location] = this.#locate(key);
+      return () => values.get(location) as Promise<Value | undefined>;
+    });
   }
 
   async has(key: string): Promise<boolean> {

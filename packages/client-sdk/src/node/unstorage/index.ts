@@ -6,6 +6,7 @@
 import type { Driver, TransactionOptions } from 'unstorage';
 import type { Keyspace } from '../../core/index.ts';
 import { checkOptions, optionNames, wrongType } from '../../core/values/option-names.ts';
+import { readAll } from '../adapter-reads.ts';
 import { StorageKeys } from './storage-keys.ts';
 
 export interface KvDriverOptions {
@@ -40,7 +41,11 @@ export default function kvDriver(driverOptions: KvDriverOptions): Driver {
     hasItem: (key) => keys.values.has(keys.locate(key)),
     getItem: get,
     getItemRaw: get,
-    getItems: (items) => Promise.all(items.map(async ({ key }) => ({ key, value: (await get(key)) as string | null }))),
+    getItems: (items) =>
+      readAll(
+        items.map(({ key }) => key),
+        (key) => async () => ({ key, value: (await get(key)) as string | null }),
+      ),
     setItem: set,
     setItemRaw: set,
     removeItem: (key) => keys.values.delete(keys.locate(key)),
