@@ -97,6 +97,7 @@ export class FakeCluster {
   route: (address: string) => FakeNode | 'dropped' | undefined = (address) =>
     this.nodes.find((node) => node.address === address);
   epoch = 1;
+  partitions = 8;
   /** The tokens that the nodes accept. If undefined, they require no authentication. */
   tokens: ReadonlySet<string> | undefined;
   /** Overrides for the settings of the keyspace. */
@@ -174,11 +175,11 @@ export class FakeCluster {
       type: 'topology',
       epoch: this.epoch,
       clusterId,
-      partitions: 8,
+      partitions: this.partitions,
       members: members.map(({ id, name, address, weight, dataCentre }) => {
         return { id, name, address, weight, ...(dataCentre !== undefined && { dataCentre }) };
       }),
-      owners: Array.from({ length: 8 }, (_, partition) => partition % members.length),
+      owners: Array.from({ length: this.partitions }, (_, partition) => partition % members.length),
       keyspaces: [{ ...defaultKeyspace, ...this.keyspace, replicas: Math.min(3, this.nodes.length) }, ...this.further],
       nextKeyspaceId: 2,
       voters: this.nodes.slice(0, 5).map(({ id }) => id),

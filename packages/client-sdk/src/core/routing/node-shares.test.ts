@@ -77,6 +77,35 @@ describe.each(['get', 'set'] as const)('NodeShares beside a backlog of %s for a 
 });
 
 describe('NodeShares', () => {
+  it('sends a value that is larger than a share while small writes to other nodes fill the common limit', async () => {
+    const slow = new FakeCluster(24);
+    slow.partitions = 128;
+    const keyspace = (await slow.connect()).keyspace();
+    slow.everywhere(writeReply(slow, 'applied'));
+    // Late answers cut the common limit below the number of nodes.
+    for (const node of slow.nodes) node.worksForMs = 1200;
+    let isDone = false;
+    const keepWriting = async (key: string): Promise<void> => {
+      while (!isDone) await keyspace.set(key, 1).catch(() => undefined);
+    };
+    for (let n = 0; n < 100; n++) void keepWriting(`${n}`);
+    await slow.time.pass(20_000);
+    let outcome = 'waiting';
+    void keyspace.set('large', new Uint8Array(200_000)).then((result) => (outcome = result.outcome));
+    await slow.time.pass(30_000);
+    isDone = true;
+    expect(outcome).toBe('applied');
+  });
+
+  it('keeps large values within the common limit of bytes', async () => {
+    const large = new Uint8Array(1_000_000);
+    let sent = 0;
+    cluster.everywhere((message) => ((sent += Number(message.type === 'put')), 'silence'));
+    for (const key of [...others.slice(0, 12), 'hot']) values.set(key, large).catch(() => undefined);
+    await cluster.time.pass(10);
+    expect(sent).toBe(8);
+  });
+
   it('keeps the writes of a key in call order when its first owner changes while they wait', async () => {
     hotNode.worksForMs = 20;
     const calls = Array.from({ length: 300 }, (_, n) => values.set('hot', n));

@@ -33,6 +33,8 @@ export class NodeShares implements Shares {
    * an earlier write of its key, which waits in another share if the first owner has changed.
    */
   readonly #writes = new Map<string, Set<Queued>>();
+  /** The bytes in flight to all nodes. */
+  #bytes = 0;
 
   constructor(topology: () => TopologyView) {
     this.#topology = topology;
@@ -77,6 +79,7 @@ export class NodeShares implements Shares {
     if (share === undefined) return;
     share.requests += change;
     share.bytes += change * queued.request.bytes;
+    this.#bytes += change * queued.request.bytes;
   }
 
   keepsRefused(queued: Queued, sentAt: number, now: number): boolean {
@@ -97,7 +100,12 @@ export class NodeShares implements Shares {
     return first === queued;
   }
 
+  /**
+   * An unused share also takes a request that exceeds its bytes. Otherwise small requests to other nodes could keep the common limit
+   * full for ever, and the large request would hold up all others for its node.
+   */
   #fits(share: Share, bytes: number): boolean {
+    if (share.requests === 0 && this.#bytes < maxBytesInFlight) return true;
     const part = this.#part;
     return share.requests < part * share.limit.requests && share.bytes + bytes <= part * maxBytesInFlight;
   }
