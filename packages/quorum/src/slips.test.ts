@@ -6,7 +6,7 @@ import { describe, expect, it } from 'vitest';
 import * as quorum from './index.ts';
 import { formatVersion, HybridLogicalClock, ReadOperation, type ReplicaPlan, Voters, WriteOperation } from './index.ts';
 
-/** Hides the type of a wrong argument. */
+/** Casts a wrong argument so that the compiler accepts it. */
 const slip = (value: unknown): never => value as never;
 const version = (ms: number): quorum.Version => ({ ms, counter: 0, actor: '0f'.repeat(16) });
 const text = slip(formatVersion(version(2)));
@@ -17,7 +17,7 @@ const random = { next: () => 0 };
 const write = { actor: 'a', id: version(1), context: new Map<string, number>(), value: 1 };
 const setAsJson = slip(JSON.parse(JSON.stringify(quorum.writeSibling(quorum.noSiblings, write))));
 
-/** The owner `a` has the old value, the others have the new one, and fallbacks have nothing. */
+/** Runs a read in which the owner `a` has the old value, the other owners have the new one, and fallbacks have nothing. */
 function read(changes: object, form = (held: quorum.Version): unknown => held): string {
   const operation = new ReadOperation<string>({ ...plan, ...changes }, 0);
   const todo = operation.start();

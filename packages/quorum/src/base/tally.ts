@@ -32,7 +32,7 @@ export class Tally {
     return this.#candidates.size - this.#failed.size >= this.needed ? 'pending' : 'unreachable';
   }
 
-  /** An acknowledgement outweighs an earlier failure: the server did answer in the end. */
+  /** Records an acknowledgement. It cancels an earlier failure of the same server, because the server did answer in the end. */
   acknowledge(server: string): void {
     if (!this.#candidates.has(server)) return;
     this.#failed.delete(server);

@@ -70,8 +70,8 @@ export async function storeRecord<Value>(
 }
 
 /**
- * The latest accepted time, in the year 6429. A version near the end of the range would exhaust the shared clock and block all
- * writes.
+ * Stored versions with a later time (the year 6429) are rejected as damaged. Merging a version near the end of the range would exhaust the
+ * shared clock and block all writes.
  */
 const maxBelievedMs = 2 ** 47;
 

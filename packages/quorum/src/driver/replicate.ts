@@ -20,7 +20,10 @@ export interface Replicated<Value> {
   delete(key: string): Promise<WriteResult>;
 }
 
-/** The result holds no timers or connections between calls, so there is nothing to close. @throws QuorumError for wrong options */
+/**
+ * Returns a replicated map over the stores. It holds no timers or connections between calls, so there is nothing to close. @throws
+ * QuorumError for wrong options
+ */
 export function replicate<Value = unknown>(options: ReplicateOptions<Value>): Replicated<Value> {
   const settings = settingsOf(options);
   return {

@@ -88,8 +88,8 @@ export class WriteQueue<Item extends Versioned> {
           wasOffered = true;
           writer.onWrite?.();
         });
-        // The store holds the refused record although it reported a failure. So the value was not the cause, and the record may
-        // not be durable.
+        // The store holds the newer record although it reported a failure for it. That record may not be durable, so fail this write too
+        // instead of reporting it as superseded.
         if (before === refused?.version) throw refused.error;
         this.#refusesAll = false;
         for (const { resolve } of [...merged, newest]) resolve([before, record.version]);

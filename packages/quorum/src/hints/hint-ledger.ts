@@ -13,7 +13,7 @@ export interface HintLimits {
    * a hint that exceeds `bytesPerOwner`, so the totals can depend on the current free disk space.
    */
   readonly overflow?: () => { readonly count: number; readonly bytes: number };
-  /** A hint is dropped this many milliseconds after its write. By then anti-entropy is cheaper. */
+  /** A hint is dropped this many milliseconds after its write. For writes that old, anti-entropy repair is cheaper than keeping hints. */
   readonly maxAgeMs: number;
 }
 

@@ -78,7 +78,10 @@ export class HintWindow {
     }
   }
 
-  /** The owner refused the hint or could not be reached. Sending pauses for a while. */
+  /**
+   * Records that the owner refused a hint or was unreachable. It halves the window, and pauses sending for a time that doubles with each
+   * failure.
+   */
   failed(bytes: number, now: number): void {
     if (!this.#ended(bytes)) return;
     this.#halve();

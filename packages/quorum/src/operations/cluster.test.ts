@@ -177,7 +177,7 @@ function forAll(
 
 const anyQuorum = (): boolean => true;
 
-describe('reads and writes over a network that reorders, duplicates, loses and cuts', () => {
+describe('reads and writes over a network that reorders, duplicates and loses messages, and breaks links', () => {
   it('2R > N: no read that began after another was answered returns something older', () => {
     const holds = ({ n, r }: { n: number; r: number }): boolean => 2 * r > n && r < n;
     forAll(scenarios(holds), ({ readers }) => {
@@ -345,7 +345,7 @@ describe('hints', () => {
     });
   });
 
-  it('go to each fallback at most once, and to the coordinator at most once for each owner and only after the answer', () => {
+  it('are never sent twice; a fallback gets at most one before the answer; a strict write sends them only to the coordinator, afterwards', () => {
     forAll(scenarios(anyQuorum), ({ writers, cluster }) => {
       for (const { hints, plan } of writers) {
         const counted = hints.filter(({ answered, to }) => !answered && cluster.fallbacks.includes(to));

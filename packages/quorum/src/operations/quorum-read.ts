@@ -31,15 +31,15 @@ export interface Owner<Mark> {
   readonly name: string;
   readonly isDown: boolean;
   isAsked: boolean;
-  /** `told`: the owner has replied, and its reply counts. */
+  /** `told`: the owner has replied, and its reply counts towards R. */
   state: 'silent' | 'told' | 'failed';
   /** The version or digest that the owner holds, according to its reply and its confirmed repairs; `undefined` if it holds nothing. */
   mark: Mark | undefined;
   /** True while a request for its content is outstanding. */
   isAwaited: boolean;
   /**
-   * The progress of repairing this owner with the content found so far. `refused` means that the owner's reply still counts,
-   * but that the owner will not store the repair.
+   * The progress of repairing this owner with the content found so far. `refused` means that the owner's reply still counts towards R, but
+   * that the owner will not store the repair.
    */
   repair: 'none' | 'sent' | 'acknowledged' | 'failed' | 'refused';
 }
@@ -90,7 +90,7 @@ export abstract class QuorumRead<Mark, Found extends object, Hint = never> {
     return asked.length < needed ? [...asked, ...this.askOthers(needed - asked.length)] : asked;
   }
 
-  /** An owner refused a fetch or could not be reached. Its earlier replies no longer count. */
+  /** Records that an owner refused a fetch or was unreachable. Its earlier replies no longer count towards R. */
   fail(replica: string, answer: Failure, reason: string, now: number): QuorumReadEffect<Found, Hint>[] {
     const owner = this.ownerThat(replica);
     if (owner === undefined || owner.state === 'failed') return [];
@@ -116,7 +116,7 @@ export abstract class QuorumRead<Mark, Found extends object, Hint = never> {
     return holder === undefined ? [] : [this.#fetch(holder, 'value')];
   }
 
-  /** The deadline passed. */
+  /** Call this when the deadline has passed. The operation answers now, unless it has answered already. */
   expire(): QuorumReadEffect<Found, Hint>[] {
     if (this.#answered) return [];
     const isRepairing = this.got >= this.plan.needed && this.missing().length === 0;
@@ -146,7 +146,7 @@ export abstract class QuorumRead<Mark, Found extends object, Hint = never> {
     this.ledger.answered(primary(owner.name), answerIn(version), now);
   }
 
-  /** Records newer content. Earlier repairs no longer suffice. */
+  /** Records newer content, and resets the repairs, because the owners that were repaired with older content are stale again. */
   protected foundMore(found: Found): void {
     this.found = found;
     for (const owner of this.owners) owner.repair = 'none';

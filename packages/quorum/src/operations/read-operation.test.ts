@@ -134,7 +134,7 @@ describe('ReadOperation with replicas that differ', () => {
     expect(answered(operation.repaired('a', v3)).result).toMatchObject({ outcome: 'found', version: v3 });
   });
 
-  it('counts a repaired replica that already holds a newer version, and does not fetch that version', () => {
+  it('treats a repair as successful if the replica already holds a newer version, and does not fetch that version', () => {
     const operation = startRead(3, 2);
     operation.receive('a', full(v2), 101);
     operation.receive('b', named(v1), 102);
@@ -212,7 +212,7 @@ describe('ReadOperation with a replica that fails', () => {
     expect(result).toMatchObject({ outcome: 'unavailable', receipt: { got: 0, needed: 2 } });
   });
 
-  it('counts the replica again if the replica replies later', () => {
+  it('counts the replica towards R again if the replica replies later', () => {
     const operation = startRead(3, 2);
     operation.fail('a', 'unreachable', 'link-lost', 101);
     operation.receive('a', full(v1), 102);
@@ -258,7 +258,7 @@ describe('ReadOperation with a replica that fails', () => {
     expect(result.receipt.replicas).toMatchObject([{ answer: 'held' }, { answer: 'absent' }, { answer: 'absent' }]);
   });
 
-  it('is repair-incomplete if a repair fails and no other owner is left, but still counts the reply', () => {
+  it('is repair-incomplete if a repair fails and no other owner is left, but still counts the reply of that owner towards R', () => {
     const operation = startRead(3, 2);
     operation.receive('a', full(v2), 101);
     operation.receive('b', nothing, 102);

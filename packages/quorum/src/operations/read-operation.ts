@@ -56,7 +56,7 @@ export class ReadOperation<Value> extends QuorumRead<HeldVersion, Found<Value>, 
   /** The highest number of silent owners that was passed to `late`. */
   #silent = 0;
 
-  /** An owner's reply. A delayed duplicate does not undo a repair that the same owner has confirmed since. */
+  /** Handles an owner's reply. A delayed duplicate does not undo a repair that the same owner has confirmed since. */
   receive(replica: string, held: Held<Value>, now: number): ReadEffect<Value>[] {
     const { version, value } = checkedHeld(held);
     const owner = this.ownerThat(replica);
@@ -68,7 +68,7 @@ export class ReadOperation<Value> extends QuorumRead<HeldVersion, Found<Value>, 
     return this.advance();
   }
 
-  /** A fallback's reply: its newest hint for the key, for any owner, or nothing. */
+  /** Handles a fallback's reply: its newest hint for the key, for any owner, or nothing. */
   receiveHint(from: string, held: Held<Value>, now: number): ReadEffect<Value>[] {
     const { version, value } = checkedHeld(held);
     const known = this.#hintOf(from);
@@ -81,9 +81,9 @@ export class ReadOperation<Value> extends QuorumRead<HeldVersion, Found<Value>, 
   }
 
   /**
-   * A repair is durable at `replica`, which now holds `held`: the repaired version or a newer one. A newer one counts
-   * as holding the result, and is not fetched. It arrived after R replicas had replied, and fetching it would let a
-   * stream of writes keep the read from ending.
+   * Records that a repair is durable at `replica`, which now holds `held`: the repaired version or a newer one. A newer one counts as
+   * holding the result, and is not fetched. It arrived after R replicas had replied, and fetching it would let a stream of writes keep the
+   * read from ending.
    */
   repaired(replica: string, held: Version): ReadEffect<Value>[] {
     const { found } = this;
@@ -93,7 +93,7 @@ export class ReadOperation<Value> extends QuorumRead<HeldVersion, Found<Value>, 
   }
 
   /**
-   * An owner refused a repair or could not be reached. Its reply still counts, but it will not hold the newest version.
+   * Records that an owner refused a repair or was unreachable. Its reply still counts towards R, but it will not hold the newest version.
    */
   repairFailed(replica: string): ReadEffect<Value>[] {
     const owner = this.ownerThat(replica);

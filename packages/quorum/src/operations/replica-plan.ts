@@ -19,8 +19,8 @@ export interface ReplicaPlan {
   /** Healthy servers that do not own the key, in the order in which they replace owners. Default: none. */
   readonly fallbacks?: readonly string[] | undefined;
   /**
-   * Names the machine of a server. In a write, a fallback does not count if its machine already holds a counted copy.
-   * Default: each server has a machine of its own.
+   * Names the machine of a server. In a write, a fallback does not count towards W if its machine already holds a copy that does. Default:
+   * each server has a machine of its own.
    */
   readonly machineOf?: ((server: string) => string) | undefined;
   /** The coordinator keeps the hints for which there is no fallback. Default: such hints are not kept. */
@@ -46,7 +46,7 @@ export function liveOwners({ replicas, down }: ReplicaPlan): number {
   return live;
 }
 
-/** How many distinct servers could be counted, as far as the plan knows. */
+/** Returns how many distinct servers could count towards the quorum: the owners that are not believed down, and the fallbacks. */
 export function reachableServers(plan: ReplicaPlan): number {
   checkServers(plan);
   return liveOwners(plan) + distinctFallbacks(plan).length;

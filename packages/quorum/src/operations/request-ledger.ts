@@ -24,7 +24,7 @@ export class RequestLedger {
     );
   }
 
-  /** Replies from servers that are not owners count only if they were asked as fallbacks. */
+  /** True if the plan lists this server as an owner of the key. */
   isOwner(replica: string): boolean {
     return this.#plan.replicas.includes(replica);
   }

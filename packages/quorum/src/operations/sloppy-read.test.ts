@@ -147,7 +147,7 @@ describe('a sloppy read', () => {
     ]);
   });
 
-  it('counts each fallback once and ignores those that were not asked', () => {
+  it('counts each fallback once towards R, and ignores replies from fallbacks that were not asked', () => {
     const { operation } = started({ down: ['b', 'c'], needed: 3 });
     operation.receiveHint('x', full(v1), 101);
     expect(operation.receiveHint('x', full(v1), 102)).toEqual([]);

@@ -37,7 +37,7 @@ describe('a fallback on the same machine as another copy', () => {
   /** `a`, `a2` and `a3` are on one machine. */
   const shared = { needed: 2, machineOf: (server: string) => server.charAt(0) };
 
-  it('does not count if an owner is on its machine, so a write on an isolated machine is rejected', () => {
+  it('does not count towards W if an owner is on its machine, so a write on an isolated machine is rejected', () => {
     const { effects } = started({ ...shared, down: ['b', 'c'], fallbacks: ['a2', 'a3'] });
     expect(effects).toMatchObject([{ result: { outcome: 'rejected', receipt: { got: 1 } } }]);
   });
@@ -47,7 +47,7 @@ describe('a fallback on the same machine as another copy', () => {
     expect(resultIn(effects).outcome).toBe('rejected');
   });
 
-  it('does not count even if it answers before the owner', () => {
+  it('does not count towards W even if it answers before the owner on its machine', () => {
     const { operation } = started({ ...shared, fallbacks: ['a2'] });
     expect(operation.fail('b', 'unreachable', 'LINK_LOST', 101)).toEqual([hint('a2', 'b')]);
     expect([...operation.hinted('a2', 'b', mine, 102), ...operation.acknowledge('a', mine, 103)]).toEqual([]);
@@ -55,7 +55,7 @@ describe('a fallback on the same machine as another copy', () => {
     expect(result).toMatchObject({ outcome: 'unknown', reason: 'too-few-replicas', receipt: { got: 1 } });
   });
 
-  it('is asked only after the fallbacks that would count', () => {
+  it('is asked only after the fallbacks that would count towards W', () => {
     const { operation } = started({ ...shared, fallbacks: ['a2', 'a3', 'c2', 'b2'] });
     operation.acknowledge('a', mine, 101);
     expect(operation.late()).toEqual([hint('b2', 'b'), hint('c2', 'c')]);
@@ -70,7 +70,7 @@ describe('a fallback on the same machine as another copy', () => {
 });
 
 describe('a sloppy write', () => {
-  it('hands the hint for an owner that is down to the first fallback at once, and counts it', () => {
+  it('hands the hint for an owner that is down to the first fallback at once, and counts that fallback towards W', () => {
     const { operation, effects } = started({ down: ['b'] });
     expect(effects).toEqual([{ type: 'send', to: 'a' }, { type: 'send', to: 'c' }, hint('x', 'b')]);
     operation.acknowledge('a', mine, 101);
@@ -107,7 +107,7 @@ describe('a sloppy write', () => {
     expect(operation.over).toBe(true);
   });
 
-  it('counts a late owner and its fallback as two servers', () => {
+  it('counts both a late owner and its fallback towards W', () => {
     const { operation } = started({ needed: 2, down: ['a'] });
     expect(operation.late()).toEqual([hint('y', 'b')]);
     operation.hinted('y', 'b', mine, 700);
@@ -165,7 +165,7 @@ describe('a sloppy write', () => {
     expect(operation.acknowledge('a', mine, 101)).toHaveLength(1);
     expect(operation.over).toBe(false);
     expect(operation.fail('b', 'unreachable', 'link-lost', 102)).toEqual([hint('x', 'b')]);
-    // This owner may be merely busy. A hint would give it more work.
+    // late() sends no hint, because the owner may be merely busy, and a hint would give it more work.
     expect(operation.late()).toEqual([]);
     expect(operation.hintFailed('x', 'b', 'unreachable', 'link-lost', 701)).toEqual([hint('y', 'b')]);
     operation.hinted('y', 'b', mine, 702);

@@ -256,7 +256,7 @@ describe('WriteOperation', () => {
     expect(receipt.replicas.map(({ latencyMs }) => latencyMs)).toEqual([1, 2, 70]);
   });
 
-  it('does not count a replica that acknowledges an older version', () => {
+  it('does not count a replica towards W if it acknowledges an older version', () => {
     const operation = startWrite(1, 1);
     expect(operation.acknowledge('a', older, 101)).toEqual([]);
     expect(resultOf(operation.expire()).receipt).toMatchObject({ got: 0, replicas: [{ answer: 'pending' }] });

@@ -83,7 +83,10 @@ export class WriteOperation {
   readonly #ledger: RequestLedger;
   readonly #owners: readonly Owner[];
   readonly #fallbacks: readonly string[];
-  /** The fallbacks that have not been asked. Until the answer each server gets only one request, so each counts once. */
+  /**
+   * The fallbacks that have not been asked. Before the write is answered, each server gets only one request, so none counts twice towards
+   * W.
+   */
   #spare: readonly string[];
   readonly #durableOwners: string[] = [];
   #durableFallbacks = none;
@@ -133,8 +136,8 @@ export class WriteOperation {
   }
 
   /**
-   * An owner has durably stored `held`: this version or a newer one. An older version would mean that it did not store
-   * the write, and is ignored. So is a reply that is older than the owner's previous one.
+   * Records that an owner has durably stored `held`: this version or a newer one. An older version would mean that it did not store the
+   * write, and is ignored. So is a reply that is older than the owner's previous one.
    */
   acknowledge(owner: string, held: Version, now: number): WriteEffect[] {
     return this.#stored(primary(owner), held, now);
@@ -147,8 +150,8 @@ export class WriteOperation {
   }
 
   /**
-   * An owner refused (it did nothing), or could not be reached (it may have stored the write). The refusal of a retry
-   * does not override an earlier `unreachable`, and no failure overrides an acknowledgement.
+   * Records that an owner refused (it did nothing), or could not be reached (it may have stored the write). The refusal of a retry does not
+   * override an earlier `unreachable`, and no failure overrides an acknowledgement.
    */
   fail(owner: string, answer: Failure, reason: string, now: number): WriteEffect[] {
     return this.#lost(primary(owner), { answer, reason }, now);
@@ -163,9 +166,9 @@ export class WriteOperation {
   }
 
   /**
-   * Marks the owners that have not replied as late; they may still reply. If the write needs more replies, fallbacks
-   * keep hints for these owners, and the hints count. Other hints wait until the write expires: owners are late when
-   * they are busy, and hints would give them more work.
+   * Marks the owners that have not replied as late; they may still reply. If the write needs more replies, fallbacks keep hints for these
+   * owners, and these hints count towards W. Other hints wait until the write expires: owners are late when they are busy, and hints would
+   * give them more work.
    * @param silent the owners that a fallback may replace. Default: all that have not replied
    */
   late(silent: readonly string[] = this.awaited): WriteEffect[] {
@@ -191,8 +194,8 @@ export class WriteOperation {
   }
 
   /**
-   * The deadline passed, or the write is answered and late owners get no more time. The coordinator keeps a hint for
-   * every owner that has neither the write nor a hint.
+   * Call this when the deadline has passed, or when the write is answered and late owners get no more time. The coordinator keeps a hint
+   * for every owner that has neither the write nor a hint.
    */
   expire(): WriteEffect[] {
     if (this.#over) return [];
@@ -245,7 +248,9 @@ export class WriteOperation {
     return this.#answered ? this.#askCoordinator() : [];
   }
 
-  /** Prefers a fallback whose copy will count: its machine has no other owner or keeper that this write relies on. */
+  /**
+   * Picks a spare fallback. It prefers one whose copy will count towards W, because its machine has no other owner or keeper of this write.
+   */
   #takeFallback(replaced: Owner): string | undefined {
     const { machineOf = ownMachine } = this.#plan;
     const reliedOn = this.#owners.flatMap((owner) => {

@@ -13,7 +13,7 @@ describe('remember and recall', () => {
     expect(recall(memory, id(4))).toEqual({ kind: 'new' });
   });
 
-  it('recall() reports evicted operations, and unknown operations with older stamps, as forgotten', () => {
+  it('recall() returns `forgotten` for evicted operations, and for unknown operations with older stamps', () => {
     let memory: OperationMemory<number> = noOperations;
     for (const ms of [7, 3, 8, 9]) memory = remember(memory, id(ms), ms, 2);
     expect(memory.recent.map(({ result }) => result)).toEqual([8, 9]);

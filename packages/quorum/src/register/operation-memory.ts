@@ -1,8 +1,7 @@
 /**
- * The latest operations that changed a register, stored in its value. An operation that is retried, by its proposer or
- * by a client through another proposer, finds its id there and is not applied twice. Ids are versions, so one stamp
- * bounds the forgotten ones: an operation with a higher stamp that is not listed was certainly not applied, and one
- * with a lower stamp may have been.
+ * The latest operations that changed a register, stored in its value. An operation that is retried, by its proposer or by a client through
+ * another proposer, finds its id there and is not applied twice. Ids are versions, so it suffices to keep the highest stamp of the evicted
+ * operations: an operation with a higher stamp that is not listed was certainly not applied, and one with a lower stamp may have been.
  */
 import { compareStamps, type Stamp } from '../versions/stamp.ts';
 import { checkVersion, sameVersion, type Version } from '../versions/version.ts';

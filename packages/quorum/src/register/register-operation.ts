@@ -138,7 +138,7 @@ export class RegisterOperation<Value, Result> {
     return this.#propose(next);
   }
 
-  /** A voter's reply to a request under this ballot. Replies to earlier attempts are ignored. */
+  /** Handles a voter's reply to a request under this ballot. Replies to earlier attempts are ignored. */
   receive(voter: string, ballot: Ballot, reply: AcceptorReply<Value>): RegisterEffect<Value, Result>[] {
     if (!this.#waitsFor(voter, ballot)) return [];
     if (reply?.type === 'outbid') return this.#outbid(reply.promised);
@@ -156,7 +156,7 @@ export class RegisterOperation<Value, Result> {
     return isPromise ? this.#propose(ballot) : this.#answer(ballot);
   }
 
-  /** A voter refused or could not be reached. It no longer counts in this attempt. */
+  /** Records that a voter refused or was unreachable. The operation gives up if the remaining voters cannot form a majority. */
   fail(voter: string, ballot: Ballot): RegisterEffect<Value, Result>[] {
     if (!this.#waitsFor(voter, ballot) || this.#agreed.includes(voter)) return [];
     this.#lost.push(voter);
@@ -169,7 +169,7 @@ export class RegisterOperation<Value, Result> {
     return this.#phase === 'pausing' && attempt === this.#attempt ? this.#prepare() : [];
   }
 
-  /** The deadline passed. */
+  /** Call this when the deadline has passed. The operation answers now, unless it has answered already. */
   expire(): RegisterEffect<Value, Result>[] {
     return this.#phase === 'answered' ? [] : this.#giveUp('deadline');
   }
@@ -196,8 +196,8 @@ export class RegisterOperation<Value, Result> {
     const { next, result, leave = false } = change;
     if (leave) return this.#giveUp('outbid');
     this.#outcome = { value: next ?? current, result };
-    // A majority has accepted nothing, and there is nothing to propose or confirm. But a voter of the minority may hold
-    // a proposal from an earlier attempt of this operation, and a later operation may find it there.
+    // The register is empty at a majority, and there is nothing to propose. But if an earlier attempt proposed a value, another voter may
+    // hold it and a later operation may complete it, so the outcome is unknown.
     if (this.#outcome.value === undefined) return this.#proposed ? this.#giveUp('outbid') : this.#answer(undefined);
     if (next !== undefined) this.#proposed = true;
     return this.#ask('accepting', { type: 'accept', ballot, value: this.#outcome.value });

@@ -35,7 +35,7 @@ export class RegisterRead<Value> {
   readonly #values: Accepted<Value>[] = [];
   /** Voters with an outstanding request for the value. */
   readonly #awaited = new Set<string>();
-  /** Voters that were asked for the value. Each is asked once. */
+  /** The voters that were already asked for the value, so that none is asked twice. */
   readonly #asked = new Set<string>();
   readonly #lost = new Set<string>();
   /** Voters that have had no query yet. */

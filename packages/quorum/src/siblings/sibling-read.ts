@@ -49,7 +49,7 @@ export class SiblingRead<Content> extends QuorumRead<string, Found<Content>> {
     this.#merge = merge;
   }
 
-  /** A replica's reply; `undefined` if it holds nothing. */
+  /** Handles a replica's reply. `held` is `undefined` if the replica holds nothing. */
   receive(replica: string, held: KnownSet<Content> | undefined, now: number): SiblingReadEffect<Content>[] {
     if (held !== undefined && held?.digest === undefined) {
       throw invalid('INVALID_ARGUMENT', 'a reply must be { digest, version, content }, or undefined', held);
@@ -63,7 +63,7 @@ export class SiblingRead<Content> extends QuorumRead<string, Found<Content>> {
     return this.advance();
   }
 
-  /** A repair with the set of this digest is durable at `replica`, which now holds that set and perhaps more. */
+  /** Records that a repair with the set of this digest is durable at `replica`, which now holds that set and perhaps more. */
   repaired(replica: string, digest: string): SiblingReadEffect<Content>[] {
     const owner = this.ownerThat(replica);
     if (owner === undefined || owner.repair === 'none' || !this.isFound(digest)) return [];
@@ -80,7 +80,7 @@ export class SiblingRead<Content> extends QuorumRead<string, Found<Content>> {
     return digest === this.found?.set.digest;
   }
 
-  /** The merged set only grows, even if the replica that sent a part fails. */
+  /** Merges a received set into the result. It stays merged even if the replica that sent it fails later. */
   #take(set: FullSet<Content>): void {
     if (this.#contained.has(set.digest)) return;
     const before = this.found?.set;

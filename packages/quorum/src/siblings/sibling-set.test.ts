@@ -80,7 +80,7 @@ const histories = fc.array(step, { maxLength: 25 }).map((steps) => {
 });
 
 describe('a set of siblings', () => {
-  it('holds exactly the writes that no other known write had seen: none is lost silently, none comes back', () => {
+  it('holds exactly the writes that no later write has replaced: no concurrent write is lost, and no replaced write reappears', () => {
     fc.assert(
       fc.property(histories, ({ model, sets }) => {
         for (const actor of actors) {

@@ -136,7 +136,7 @@ describe('the floor of a HybridLogicalClock', () => {
   });
 });
 
-describe('HybridLogicalClock.judge', () => {
+describe('HybridLogicalClock.judge and HybridLogicalClock.read', () => {
   const wallMs = 1_000_000;
   const near = wallMs + defaultMaxAheadMs;
   const far = wallMs + 60_000;

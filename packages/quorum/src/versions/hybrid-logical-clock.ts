@@ -54,9 +54,9 @@ export class HybridLogicalClock {
   }
 
   /**
-   * Checks a stamp where it enters the cluster, before it is merged. It may be at most `maxAheadMs` ahead of the wall
-   * clock, or one millisecond ahead of the latest stamp known here. Clocks that merged that stamp issue the ones right
-   * after it, and a millisecond holds 2^16 of them, so one fast clock does not lock the others out.
+   * Checks a stamp where it enters the cluster, before it is merged. It may be at most `maxAheadMs` ahead of the wall clock, or one
+   * millisecond ahead of the latest stamp known here. Clocks that merged that stamp issue the ones right after it, and a millisecond holds
+   * 2^16 of them, so the stamps of nodes that followed one fast clock are not refused.
    * @throws QuorumError STAMP_TOO_FAR_AHEAD
    */
   judge(stamp: Stamp, wallMs: number, maxAheadMs: number = defaultMaxAheadMs): void {
