@@ -1,4 +1,4 @@
-/** The parts that the command and the simulator use. They may change in any release. */
+/** Internal exports for the `kv` command and the simulator. They may change in any release. */
 export { BackdatedWriter } from './api/backdated-writer.ts';
 export { clusterAt } from './api/client.ts';
 export { deleteScanned } from './api/delete-prefix.ts';

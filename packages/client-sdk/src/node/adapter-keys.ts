@@ -1,6 +1,6 @@
 /**
- * The keys of one namespace of an adapter, among the other keys of a keyspace. The adapter deletes only entries that are
- * certainly its own. It hides the others from itself with notes, which never expire.
+ * The keys of one namespace of an adapter, among the other keys of a keyspace. The adapter deletes only entries that are certainly its own.
+ * For the others it stores marker entries (notes), which never expire and make the adapter ignore ("hide") them.
  *
  * Earlier releases stored some values at other keys. Such a value is read at its former key, until it is written or deleted.
  */
@@ -27,7 +27,7 @@ export interface FormerKey {
   readonly mayBeOwn: (entry: Found) => boolean | Promise<boolean>;
   /** Returns true if the entry certainly is the adapter's value. Default: never. */
   readonly isOwn?: (entry: Found) => boolean;
-  /** The key of the note that hides the entry. Default: a key in the namespace. */
+  /** The key of the note that makes the adapter ignore the entry. Default: a key in the namespace. */
   readonly note?: string;
 }
 
@@ -75,7 +75,7 @@ export class AdapterKeys {
     await this.#inPlaceOf(former, this.#keyspace.delete(key));
   }
 
-  /** Hides the value at the former key, and leaves the present key alone. */
+  /** Makes the adapter ignore the value at the former key, and leaves the present key unchanged. */
   async hide({ former }: KeyLocation): Promise<void> {
     await this.#inPlaceOf(former, Promise.resolve());
   }
@@ -168,7 +168,7 @@ export class AdapterKeys {
         return undefined;
       return (await this.#keyspace.has(this.#noteOf(former))) ? undefined : entry;
     } catch (error) {
-      // An undecodable value belongs to another program.
+      // Ignore an undecodable value, because only another program can have written it.
       if (isUndecodable(error)) return undefined;
       throw error;
     }

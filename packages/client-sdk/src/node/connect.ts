@@ -6,7 +6,7 @@ import { webSocketTransport } from '../web/web-socket-transport.ts';
 import { nodeTransport } from './node-transport.ts';
 import { clearImmediate, clearTimeout, monotonicMs, setImmediate, setTimeout } from './real-time.ts';
 
-/** Each warning is emitted only once. */
+/** The messages already emitted, so that each warning appears only once. */
 const warned = new Set<string>();
 
 const nodePorts: ClientPorts = {
@@ -14,7 +14,7 @@ const nodePorts: ClientPorts = {
   timers: {
     set(delayMs, run) {
       let immediate: NodeJS.Immediate | undefined;
-      // Node polls its sockets between a timeout and an immediate, so answers that have arrived are read first.
+      // Run the callback in an immediate after the timeout. Node polls its sockets in between, so answers that have arrived are read first.
       const timeout = setTimeout(() => (immediate = setImmediate(run)), delayMs);
       return {
         cancel: () => {

@@ -47,7 +47,7 @@ it.each([0, 1])('dial keeps both attempts open, and takes attempt %i if it conne
   expect(attempts.map(({ socket }) => socket.destroyed)).toEqual([winner !== 0, winner !== 1]);
 });
 
-it('dial alternates the families, and reports all failures once the last attempt has failed', async () => {
+it('dial alternates between IPv4 and IPv6 addresses, and reports all failures once the last attempt has failed', async () => {
   const dialed = new Promise((done) => dial(target('2001:db8::1', '2001:db8::2', '192.0.2.1'), done));
   await started(3);
   expect(attempts.map(({ host }) => host)).toEqual(['2001:db8::1', '192.0.2.1', '2001:db8::2']);

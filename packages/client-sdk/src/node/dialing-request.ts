@@ -25,7 +25,7 @@ export function dialingAgent(isEncrypted: boolean, options: http.AgentOptions = 
       if (!(result instanceof Socket)) return done?.(result, undefined as never);
       let socket = result;
       try {
-        // The inner socket sees no traffic, so it must not time out.
+        // Move the timeout to the TLS socket. The underlying TCP socket reports no activity, so it would time out while in use.
         if (isEncrypted) socket = connect({ ...target, socket: result.setTimeout(0) }).setTimeout(timeout);
       } catch (error) {
         result.destroy();
@@ -60,7 +60,7 @@ export function dialingRequest(
   const request = (isEncrypted ? https : http).request(all, onResponse);
   if (request.destroyed) destroyed.abort(options.signal?.reason);
   const destroy = request.destroy.bind(request);
-  // A request that is destroyed reports its error only once the agent has ended the dial.
+  // Cancel the dial when the request is destroyed. Otherwise the request would report its error only after the dial has ended.
   request.destroy = (error) => {
     destroy(error);
     destroyed.abort(error);

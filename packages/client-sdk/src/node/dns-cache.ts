@@ -14,7 +14,9 @@ import { clearTimeout, monotonicMs, setTimeout } from './real-time.ts';
 export const freshMs = 1000;
 /** A lookup that takes longer goes on in the background, and connections use the cached addresses meanwhile. */
 const slowAfterMs = 250;
-/** A lookup blocks a thread of libuv's pool and cannot be cancelled. A node needs the other threads for its disk. */
+/**
+ * Limits concurrent lookups. Each blocks a thread of libuv's pool and cannot be cancelled, and a node needs the other threads for disk I/O.
+ */
 const maxRunningLookups = 4;
 const maxNames = 10_000;
 
@@ -134,7 +136,8 @@ export class DnsCache {
 export const dnsCache: DnsCache = new DnsCache({
   lookup: (host) =>
     new Promise((resolve, reject) => {
-      // `net.connect` uses the hint ADDRCONFIG too. That hint ignores loopback, so it hides 127.0.0.1 on a machine that has only IPv6.
+      // Pass ADDRCONFIG as `net.connect` does, except for localhost: on a machine with only IPv6, that hint would drop 127.0.0.1 from the
+      // result.
       const hints = process.platform === 'win32' || /(^|\.)localhost\.?$/i.test(host) ? 0 : dns.ADDRCONFIG;
       dns.lookup(host, { all: true, hints }, (error, addresses) => (error ? reject(error) : resolve(addresses)));
     }),

@@ -62,7 +62,10 @@ export function describeAnswer(status: number | undefined, isEncrypted: boolean)
   return `answered ${status}, and did not upgrade to the binary protocol${hint}`;
 }
 
-/** Returns the host names and addresses of a certificate. Its other names identify the holder. */
+/**
+ * Returns the host names and addresses of a certificate. Other kinds of names are left out, because they are not addresses that a client
+ * could use.
+ */
 function namesIn({ cert }: Failure): string {
   const names = (cert?.subjectaltname ?? '').split(', ').filter((name) => /^(DNS|IP Address):/.test(name));
   return names.map((name) => name.replace(/^[^:]+:/, '')).join(', ') || 'no host';

@@ -13,7 +13,10 @@ import { describeAnswer, describeFailure, describeHangUp } from './link-failure.
 import { setImmediate, setTimeout } from './real-time.ts';
 
 const keepAliveMs = 15_000;
-/** How long a node may take to end its side of a connection. While a socket is open, the process does not exit. */
+/**
+ * How long a node may take to end its side of a connection. The socket is then destroyed, because an open socket keeps the process from
+ * exiting.
+ */
 const lingerMs = 1000;
 
 /** The size limit for the status line and headers of the upgrade response. */
@@ -65,7 +68,8 @@ class NodeLink implements Link {
       return this.#ask(address, secrets ? connectChecked(host, port, secrets) : connect({ host, port }));
     const lookup = lookupWith(() => {
       this.isResolving = true;
-      // The old IP address may drop packets, or belong to another node by now.
+      // Fail the link if DNS no longer returns the cached IP address, because that address may drop packets or belong to another node by
+      // now.
       const moved = (): void => this.#lose('its IP address has changed');
       return dnsCache.resolve(host, moved).finally(() => (this.isResolving = false));
     });
@@ -141,7 +145,7 @@ class NodeLink implements Link {
 function connectChecked(host: string, port: number, secrets: SecureContextOptions): Socket {
   const socket = connectEncrypted({ host, port, ...secrets });
   if (process.versions['bun'] === undefined) return socket;
-  // Bun 1.3 does not check that the certificate is for this IP address.
+  // Check here that the certificate is for this IP address, because Bun 1.3 does not.
   return socket.once('secureConnect', () => {
     const mismatch = checkServerIdentity(host, socket.getPeerCertificate());
     if (mismatch !== undefined) socket.destroy(mismatch);

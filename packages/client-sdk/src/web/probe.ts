@@ -15,7 +15,7 @@ export interface Probed {
 export async function probe(url: string, signal: AbortSignal): Promise<Probed> {
   const isEncrypted = url.startsWith('wss:');
   try {
-    // This path needs no token. With `no-cors` any answer counts, although a page of another origin cannot read it.
+    // This path needs no token. With `no-cors`, the fetch succeeds for any answer, even one that a page of another origin may not read.
     const options = { mode: 'no-cors', credentials: 'include', cache: 'no-store', signal } as const;
     const { status, body } = await fetch(`${url.replace(/^ws/, 'http')}/livez`, options);
     await body?.cancel();

@@ -52,7 +52,7 @@ class WebSocketLink implements Link {
         throw new Error('this runtime has no WebSocket; use Node 22 or later, or write kv://');
       this.#socket = new WebSocket(url + webSocketPath);
     } catch (error) {
-      // A page that came over HTTPS may not use `ws://`, for example.
+      // The constructor throws, for example, if a page that was loaded over HTTPS uses `ws://`.
       return soon(() => this.#lose(`cannot open a WebSocket: ${messageOf(error)}`));
     }
     const socket = this.#socket;
@@ -67,7 +67,7 @@ class WebSocketLink implements Link {
       if (typeof data === 'string') this.#lose('the server sent text, so it is not a node');
       else this.#handlers.received(new Uint8Array(data));
     });
-    // Some runtimes report no `close` after an `error`.
+    // Listen for both events, because some runtimes emit no `close` after an `error`.
     for (const event of ['error', 'close'])
       socket.addEventListener(event, () => socket === this.#socket && this.#ended(url, probed));
   }

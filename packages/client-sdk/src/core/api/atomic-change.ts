@@ -30,7 +30,9 @@ type Operation = Pick<NamedPart, 'key' | 'given'> & { readonly terms: Terms };
 export class AtomicChange<Input = unknown> {
   readonly #calls: PreparedCalls;
   readonly #values: SumChecks;
-  /** Each function returns its operation, or throws the error for its invalid arguments. */
+  /**
+   * One function per check or write. It returns the operation, or throws if the arguments were invalid, so that `commit` reports the error.
+   */
   readonly #operations: (() => Operation)[] = [];
 
   /** Programs call {@link Keyspace.atomic} instead of this constructor. */

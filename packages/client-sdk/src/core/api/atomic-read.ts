@@ -14,7 +14,7 @@ export interface GetManyOptions extends ReadOptions {
   readonly atomic?: boolean | undefined;
 }
 
-/** The read succeeds or throws as a whole. An outcome fails only if its value cannot be decoded. */
+/** Reads all keys in one request, and throws if that request fails. A single key's outcome fails only if its value cannot be decoded. */
 export async function getAtomically<Value>(
   calls: PreparedCalls,
   reader: EntryReader<Value>,

@@ -19,7 +19,7 @@ export class BackdatedWriter {
     this.#calls = new PreparedCalls(cluster, keyspace);
   }
 
-  /** Returns the version of a write at this moment. It may be far ahead of {@link nowMs} if a clock in the cluster was once ahead. */
+  /** Returns the version that a write would get now. It may be far ahead of {@link nowMs} if a clock in the cluster was once ahead. */
   now(): Version {
     return this.#cluster.watching.clock.stamp();
   }

@@ -17,13 +17,13 @@ interface Failure {
 }
 
 /**
- * Like `keyspace.setMany`, but in constant memory: it reads a pair only when it can start its write, and keeps no
- * results. It stops once a write has failed or the signal has aborted, even while `entries` is quiet. If `entries` throws,
- * the call throws the same error, with a `writeError` if writes failed too. In all cases the writes in flight end first.
+ * Like `keyspace.setMany`, but in constant memory: it reads a pair only when it can start its write, and keeps no results. It stops once a
+ * write has failed or the signal has aborted, even while it is waiting for the next pair. If `entries` throws, the call throws the same
+ * error, with a `writeError` if writes failed too. In all cases the writes in flight end first.
  * @returns the number of pairs
- * @throws KvError `SOME_FAILED`, with the first `key` that failed and the `outcomes` of only the failed writes. All
- * pairs before that key are stored. After an abort between writes there is no `key`, and all pairs that were read are stored.
- * If the load stopped while waiting for a pair, that pair is still written when it arrives, and `late` has its outcome
+ * @throws KvError `SOME_FAILED`, with the first `key` that failed and the `outcomes` of only the failed writes. All pairs before that key
+ *   are stored. After an abort between writes there is no `key`, and all pairs that were read are stored. If the load stopped while waiting
+ *   for a pair, that pair is still written when it arrives, and `late` has its outcome
  */
 export async function bulkLoad<Value, Input>(
   keyspace: Keyspace<Value, Input>,

@@ -29,7 +29,7 @@ export interface ClusterView {
   beginCall(keyspace: string, options: CallOptions, traceparent: string | undefined, isForLock?: boolean): KeyspaceCall;
   /** If the send queue is too long for a new call, returns a promise that resolves when the call must fail. */
   refusalFor(kind: 'read' | 'write', options: CallOptions, keyspace: string, key?: Key): Promise<void> | undefined;
-  /** Queues a write behind the earlier writes to its keys. Without a ticket, it is sent at once. */
+  /** Queues a write behind the earlier writes to its keys. If no ticket is returned, the write is sent at once. */
   ticketFor(keyspace: string, keys: readonly Uint8Array[]): Ticket | undefined;
   watchesIn(keyspace: string): KeyWatches;
   observed(version: Version): void;
@@ -42,7 +42,7 @@ export function viewForLocks(cluster: ClusterView): ClusterView {
     ...{ calls, watching, locking, dateOffsetMs },
     beginCall: (keyspace, options, traceparent) => cluster.beginCall(keyspace, options, traceparent, true),
     refusalFor: () => undefined,
-    // A renewal must not wait, and the conditions of a lock's writes already order them.
+    // Skip the key queues: a renewal must not wait, and a lock's writes are conditional, so they cannot be applied out of order.
     ticketFor: () => undefined,
     watchesIn: (keyspace) => cluster.watchesIn(keyspace),
     observed: (version) => cluster.observed(version),
@@ -69,7 +69,7 @@ export interface KeyWrite extends Asked {
 /** An option that makes a write skip the wait for earlier writes to its key. `@kv/collections` uses it, and orders its calls itself. */
 const unordered = Symbol.for('kv.unordered');
 
-/** The option names of the operations that do not use `optionNames.call`. */
+/** The options that each operation accepts. Operations that are not listed accept `optionNames.call`. */
 const optionsOf: Partial<Record<Operation, readonly string[]>> = {
   set: optionNames.set,
   touch: optionNames.set,
@@ -163,8 +163,8 @@ export class PreparedCalls {
 }
 
 /**
- * Reads or writes that are refused at the same moment. They share one promise and one error, which has no stack trace. They
- * also end in the asynchronous context of the first, so calls with spans or observers are not grouped.
+ * Reads or writes that are refused at the same moment. They share one promise and one error, which has no stack trace. They all end in the
+ * asynchronous context of the first call, which would be wrong for spans and observers, so calls that have those are not grouped.
  */
 class RefusedCalls {
   readonly due: Promise<void>;
@@ -214,7 +214,7 @@ class PreparedCall<Result> implements TrackedCall {
     this.#ticket = ticket;
   }
 
-  /** Must be called once. */
+  /** Runs the call. Call this exactly once: it also releases the call's place in the key queues, and reports that the call has ended. */
   async run(): Promise<Result> {
     const { calls } = this.#cluster;
     let result: Result | undefined;
@@ -242,7 +242,7 @@ class PreparedCall<Result> implements TrackedCall {
   }
 }
 
-/** The operations whose errors have the outcome `rejected` by default. */
+/** The write operations. If such a call fails with an error that has no outcome, nothing was sent, so the outcome is `rejected`. */
 const writes: ReadonlySet<Operation> = new Set(['set', 'delete', 'touch', 'increment', 'atomic']);
 const kindOf = (operation: Operation): 'read' | 'write' => (writes.has(operation) ? 'write' : 'read');
 
@@ -283,7 +283,7 @@ export class CallTracker {
   }
 
   /**
-   * Lets a call copy its arguments at once. {@link ended} must follow.
+   * Calls `take` to copy the call's arguments, and counts the call as in flight until {@link ended} is called.
    * @throws KvError CLOSED, and the errors of `take`
    */
   prepare<Prepared extends TrackedCall>(take: () => Prepared): Prepared {

@@ -40,7 +40,7 @@ describe('connect', () => {
     );
   });
 
-  it('gives up on a node that never says hello', async () => {
+  it('gives up on a node that never sends its hello message', async () => {
     cluster.node(0).isDumb = true;
     const error = await cluster.failure(connectWith(cluster.ports, 'kv://127.0.0.1:7400'));
     expect(error.message).toContain('127.0.0.1:7400 (no hello in 2000 ms)');

@@ -90,7 +90,7 @@ export class KvClient implements AsyncDisposable {
    * @throws KvError INVALID_OPTION
    */
   observe(observer: Observer): () => void {
-    // An instance of a class may have other fields beside the handlers.
+    // Check the property names only of a plain object, because a class instance may have other fields besides the handlers.
     const isInstance = typeof observer === 'object' && observer !== null && !isPlain(observer);
     if (!isInstance) checkOptions(observer, optionNames.observer);
     return this.#cluster.observers.add(observer);
@@ -115,7 +115,10 @@ export class KvClient implements AsyncDisposable {
   }
 }
 
-/** Gives `PageWriter` and `BackdatedWriter` the cluster of a client. A field of the client would be public, and in every bundle. */
+/**
+ * Gives `PageWriter` and `BackdatedWriter` the cluster of a client. It is not a field of the client, because a field would be public and
+ * would be included in every bundle.
+ */
 export const clustersOfClients: WeakMap<KvClient, Cluster> = /* @__PURE__ */ new WeakMap();
 
 /**

@@ -77,8 +77,8 @@ const refreshEveryMs = 1000;
  */
 const hedgedShare = 0.02;
 /**
- * The most hedges in one burst. It is far below the initial send limit, because a burst of calls can make all nodes seem unresponsive, and
- * hedges would then repeat the work. Further requests at a frozen node hedge once the next node has answered a ping.
+ * The maximum number of hedges in one burst. It is far below the initial send limit, because a burst of calls can make all nodes seem
+ * unresponsive, and hedges would then repeat the work. Further requests at a frozen node hedge once the next node has answered a ping.
  */
 const maxHedgeBurst = 10;
 
@@ -104,13 +104,15 @@ export class Cluster implements ClusterView {
   readonly #writes: KeyQueues;
   readonly #hello: Hello;
   /**
-   * The founding id from the hellos of the nodes. A cluster that is bootstrapped again keeps its cluster id, but gets a new founding id.
+   * The founding id that nodes send in their hello. It detects a cluster that was bootstrapped again, which keeps its cluster id but gets a
+   * new founding id.
    */
   #founding: string | undefined;
   readonly #home: Home | undefined;
   #topology: TopologyView | undefined;
   /**
-   * True if, since the last fetch, a node was lost or another member answered at its address. The node may have moved.
+   * True if, since the last fetch, a node was lost or another member answered at its address. The node may have a new address, so the
+   * topology must be fetched again.
    */
   #isStale = false;
   /** The last node that sent a frame with a newer epoch than the client's topology. */
@@ -179,7 +181,8 @@ export class Cluster implements ClusterView {
     const linked: ClientPorts = { clock, timers, random, transport };
     this.#peers = new Peers(linked, {
       hello: (address) => {
-        // The topology may name nodes on other machines. Without TLS, others could read the token on its way there.
+        // Without TLS, send the token only to a private address. The topology may name nodes on other machines, and the token could be
+        // intercepted on the way.
         const isSafe = target.tls !== undefined || isPrivate(address);
         const authentication = new TextEncoder().encode(isSafe ? target.token?.() : undefined);
         return { ...this.#hello, clusterId: this.#topology?.clusterId ?? anyClusterId, authentication };
@@ -206,7 +209,7 @@ export class Cluster implements ClusterView {
     const lockRequests = { ...this.#requests, queue: this.#lockQueue };
     this.#lockCallDependencies = {
       ...this.#callDependencies,
-      // The node sets the deadline of a lock, because the client's last reading of a node's clock may be behind.
+      // Let the node compute a lock's expiry time. The client's estimate of the node's clock may be behind, so the lock would expire early.
       clock: { stamp: () => this.#clock.stamp(), deadlineAfter: () => undefined },
       run: (request, call) => runRequest(lockRequests, request, call),
     };
@@ -422,7 +425,7 @@ export class Cluster implements ClusterView {
   }
 }
 
-/** A write that fails before it is sent has changed nothing. */
+/** Rethrows the error with the outcome `rejected`, because a write that fails before it is sent has changed nothing. */
 function rejected(error: unknown): never {
   throw atCaller(error, 'rejected');
 }

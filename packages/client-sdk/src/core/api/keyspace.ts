@@ -437,7 +437,10 @@ function withValue<Value>(result: Omit<UpdateResult, 'value'>, { value, parse }:
   });
 }
 
-/** Creates the closure of a write outside the method, where it would keep the caller's value in memory beside the encoded value. */
+/**
+ * This is a separate function, because a closure created inside the method would keep the caller's original value in memory as well as the
+ * encoded one.
+ */
 function writing(key: Uint8Array, value: EncodedValue | undefined, options: SetOptions): Run<WriteResult> {
   return (call) => call.write(key, value, options);
 }

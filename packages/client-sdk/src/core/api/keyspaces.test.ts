@@ -231,7 +231,7 @@ describe('keyspaces', () => {
     },
   );
 
-  it('create keeps its id after CHANGE_UNKNOWN, and never reports the change as rejected', async () => {
+  it('create is retried with the same change id after CHANGE_UNKNOWN, and never reports the change as rejected', async () => {
     let asked = 0;
     cluster.everywhere(() => {
       asked += 1;

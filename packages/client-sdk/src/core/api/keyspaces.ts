@@ -26,7 +26,7 @@ export interface ChangedKeyspace extends Omit<KeyspaceSettings, 'mode' | 'confli
 }
 
 export interface ListedKeyspace extends KeyspaceInfo {
-  /** The copies in each data centre, if the keyspace counts them that way. */
+  /** The number of replicas in each data centre. Absent unless the keyspace sets its replicas per data centre. */
   readonly dataCentres?: Readonly<Record<string, number>>;
   /** How long the keyspace keeps its changes for `changes`. Absent if it keeps none. */
   readonly changesKeptMs?: number;
@@ -37,7 +37,7 @@ export interface EnsuredKeyspace extends ListedKeyspace {
   readonly differences: readonly (keyof NewKeyspace)[];
 }
 
-/** Says how far a committed change has spread. */
+/** Reports which members have not yet confirmed a committed keyspace change. */
 export interface KeyspaceChangeSpread {
   /**
    * The names of members that are believed up, but did not confirm the change before the call ended. They learn it from

@@ -30,7 +30,9 @@ export class PageWriter {
     this.#keyspace = keyspace;
   }
 
-  /** Returns the partition of a key. A page may mix partitions, but then its coordinator may not own any of its keys. */
+  /**
+   * Returns the partition of a key. A page may mix partitions, but its coordinator then may have to forward records that it does not own.
+   */
   partitionOf(key: Uint8Array): number {
     return this.#cluster.topology.partitionOf(key);
   }

@@ -1,4 +1,4 @@
-/** Takes a lock: waits until its key has no value, and then writes it on this condition. */
+/** Takes a lock: waits until the lock's key has no value, and then writes the key on the condition that it still has none. */
 import { needsStrongKeyspace } from '@kv/wire/internal';
 import type { Entry } from '../operations/entry-reader.ts';
 import { abortError } from '../routing/call-context.ts';
@@ -96,8 +96,8 @@ export class Locks {
   }
 
   /**
-   * Returns the entry once the lock is free. It begins with a read, because a read soon fails over from a silent node. Each try needs a new
-   * watch: an old watch that skipped another holder's states would not report "no value" a second time.
+   * Returns the entry once the lock is free. It reads before it watches, because a read fails over from a silent node sooner. Each try
+   * opens a new watch: a reused watch may have skipped the states of another holder, and would then not report "no value" again.
    */
   async #whenFree(wait: Wait): Promise<Entry<Uint8Array> | undefined> {
     const { key } = wait;

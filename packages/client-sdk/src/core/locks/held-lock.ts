@@ -76,7 +76,9 @@ export class HeldLock implements Lock {
   async #renewAlways(): Promise<void> {
     const { clock } = this.#ports;
     const { signal } = this.#over;
-    /** Undefined after a conflict: an earlier renewal may have been made although its answer did not arrive. */
+    /**
+     * Undefined after a conflict, so that the version is read again: an earlier renewal may have been applied although its answer was lost.
+     */
     let version: string | undefined = this.#lease.version;
     for (let renewAt = this.#lease.renewAt; ; ) {
       await this.#key.pause(renewAt - clock.monotonicMs(), this.#pause.signal);
@@ -103,7 +105,7 @@ export class HeldLock implements Lock {
     const { signal } = this.#over;
     await this.#key.pause(watchAfterMs, signal);
     if (signal.aborted) return;
-    // If the watch fails, the renewal shows whether the lock is still held.
+    // Ignore a failure of the watch. It triggers an immediate renewal too, which shows whether the lock is still held.
     await this.#key.whenTaken(signal).catch(() => undefined);
     this.#pause.abort();
   }

@@ -29,7 +29,7 @@ export interface LockDependencies {
   readonly closed: AbortSignal;
   /** @throws KvError UNKNOWN_KEYSPACE */
   isStrong(keyspace: string): boolean;
-  /** Makes the client send fewer requests at once while they take longer than this. Returns a function that ends the bound. */
+  /** Makes the client reduce its requests in flight while they take longer than `ms`. Returns a function that ends the bound. */
   boundLatency(ms: number): () => void;
 }
 
@@ -49,7 +49,8 @@ const renewShare = 1 / 3;
 const trustedShare = 0.8;
 
 /**
- * The share of the time to live by which the holder's other requests may delay a renewal. It is small, because the send limit reacts late.
+ * The fraction of the time to live by which the holder's other requests may delay a renewal. It is small, because the send limit shrinks
+ * only after requests have already been slow.
  */
 const delayShare = 1 / 50;
 
@@ -120,7 +121,7 @@ export class LockKey {
       return ifMatch !== undefined;
     } catch (error) {
       if (!(error instanceof KvError)) throw error;
-      // A renewal whose answer did not arrive may have changed the version.
+      // After a conflict, read the version and try again: a renewal whose answer was lost may have changed the version.
       return error.code === 'CONFLICT' && (await this.remove());
     }
   }

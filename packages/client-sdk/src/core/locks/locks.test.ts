@@ -132,7 +132,7 @@ describe('taking a lock', () => {
 });
 
 describe('a held lock', () => {
-  it('survives renewals whose request or answer is lost, and keeps its token', async () => {
+  it('stays held if the request or the answer of a renewal is lost, and keeps its fencing token', async () => {
     const lock = await take();
     faults = [{ loses: 'answer' }, {}, { loses: 'request' }, {}, { loses: 'answer' }];
     await pass(5 * ttlMs);

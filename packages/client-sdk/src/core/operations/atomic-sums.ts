@@ -31,7 +31,10 @@ export async function changeWithSums(
   }
 }
 
-/** Each addition gets its checked sum as both bounds, so the change fails if another writer has changed the number. */
+/**
+ * Validates each sum with the schema, and sends it as both `min` and `max`. So the change fails, and is retried, if another writer has
+ * changed the number since the read.
+ */
 async function changeChecked(
   call: KeyspaceCall,
   parts: readonly NamedPart[],
@@ -74,7 +77,7 @@ async function sumsNow(call: KeyspaceCall, parts: readonly AddingPart[]): Promis
   return new Map(await Promise.all(parts.map(sumNow)));
 }
 
-/** Adds the causes of failed increments to a conflict, if a read still finds them. */
+/** Reads the keys whose increments failed, and adds the causes to the conflict's message if the current values still show them. */
 async function explained(call: KeyspaceCall, parts: readonly NamedPart[], error: unknown): Promise<unknown> {
   const failed = failedIn(error, parts);
   const named = failed.slice(0, maxNamedKeys).filter(adds);

@@ -49,7 +49,7 @@ export function lowestKey(keys: readonly Uint8Array[]): Uint8Array {
 
 const atomicRules: RetryRules = {
   isStrong: true,
-  // Two concurrent attempts would compete for all keys of the change.
+  // Do not hedge early, because two concurrent attempts would compete for all keys of the change.
   isCostly: true,
   adapt: (message, { isRetry }) => (isRetry ? { ...(message as AtomicChange), retry: true } : message),
 };
@@ -62,7 +62,7 @@ export function atomicChangeRequest(
 ): Request<AtomicResult | KvError> {
   /** The deadlines are fixed when the request is first sent, and stay the same if it gets a new stamp. */
   let sent: AtomicPart[] | undefined;
-  /** Values with the same time to live expire together. */
+  /** Caches the deadline for each time to live, so that values with the same time to live expire together. */
   const deadlines: Record<number, number | undefined> = {};
   const withDeadline = (write: AtomicWrite | undefined): AtomicWrite | undefined => {
     if (write?.type !== 'put' || write.deadline !== undefined) return write;

@@ -40,7 +40,10 @@ export function checkedPair<Pair>(pair: Pair): Pair {
   throw wrongType('an entry must be a [key, value] pair', pair, 'INVALID_KEYS');
 }
 
-/** The operations of one batch that run at once. A higher value uses large clusters better, but keeps more memory in flight. */
+/**
+ * The maximum number of operations of one batch that run at once. A higher value uses large clusters better, but keeps more memory in
+ * flight.
+ */
 export const concurrency = 64;
 
 /**
@@ -152,7 +155,7 @@ function withCallersStack<Result>(outcomes: Outcome<Result>[]): Outcome<Result>[
 export function calledNow<Result>(take: () => Result): () => Result {
   try {
     const result = take();
-    // If the key is refused, nothing awaits this promise, and its rejection would end the process.
+    // Mark the promise as handled. If the key is invalid, nothing awaits the promise, and its rejection would end the process.
     if (result instanceof Promise) result.catch(() => undefined);
     return () => result;
   } catch (error) {

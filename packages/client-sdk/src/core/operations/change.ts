@@ -22,7 +22,7 @@ export type ChangeAnswer =
   | {
       readonly outcome: 'applied';
       readonly version: Version;
-      /** The sum after an addition, if the key still remembers it. */
+      /** The sum after an addition. Undefined if this was a retry, and the key no longer stores the result of the first attempt. */
       readonly count?: number | undefined;
       readonly receipt: Receipt;
     }
@@ -118,7 +118,7 @@ export function failedChange(
   const { outcome, reason } = reply;
   const code = failedForDiskSpace(reply.receipt) ? 'DISK_FULL' : failureCodes[reason];
   const error = failure(code, describeFullDisks(reply.receipt) ?? reason, receipt);
-  // `forgotten` means that this attempt did nothing. It says nothing about earlier attempts.
+  // `forgotten` is harmless, because this attempt changed nothing. The request driver still tracks whether an earlier attempt is in doubt.
   return { type: 'try-again', error, harmless: outcome === 'unavailable' || reason === 'forgotten' };
 }
 

@@ -98,7 +98,7 @@ export const anyCause = 'could not take the increment';
 /** Nodes do not parse a longer value as a number. */
 const maxNumberBytes = 64;
 
-/** Returns the sum as a node computes it, or else the cause for which a node refuses the addition. */
+/** Returns the sum as a node computes it, or else the reason for which a node refuses the addition. */
 export function sumOf(
   current: StoredValue | undefined,
   { by, min = -Infinity, max = Infinity }: Addition,

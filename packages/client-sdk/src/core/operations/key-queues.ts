@@ -23,7 +23,10 @@ import { supersededBy, versionBelow } from './write-order.ts';
 
 /** The shortest backlog in which writes are skipped. In a shorter backlog every write is sent, and has its own outcome. */
 const minSkipped = 8;
-/** Bounds the search for the write to send, and the number of writes that depend on its outcome. */
+/**
+ * The maximum number of writes that one later write may replace. It limits the search through the queue, and how many calls depend on one
+ * outcome.
+ */
 const maxSkipped = 1024;
 /** The size limit of a shared request. A higher limit saves round trips for large values, but delays writes more on a slow link. */
 const maxSharedBytes = 64 * 1024;
@@ -57,12 +60,18 @@ interface KeyQueue {
   last?: Place | undefined;
   /** The number of running calls and shared requests. */
   running: number;
-  /** The actor of the latest timestamp. The client's clock changes its actor when it is set back. */
+  /**
+   * The actor of the latest version issued for this key. The clock gets a new actor when it is set back, so a different actor means that
+   * versions may be out of order.
+   */
   actor?: string;
   succeededKinds?: Set<string>;
   /** The moment since which writes fail because the key is unavailable, in monotonic milliseconds. Otherwise undefined. */
   failingSince?: number | undefined;
-  /** Set when the owners leave a write undecided, and cleared when they answer a write. */
+  /**
+   * True from a write that the owners left undecided until they answer a write. Meanwhile a shared request carries only one change, as a
+   * probe.
+   */
   needsProbe?: boolean;
   /** Aborted when no call waits for the key any more. */
   awaited?: AbortController;
@@ -120,7 +129,7 @@ const noTerms: OrderTerms = {};
 export class Ticket {
   readonly #queues: KeyQueues;
   readonly #number: number;
-  /** The number of the latest ticket when this one started. */
+  /** The number of the newest ticket at the time when this ticket started. Only calls up to that number may share this write's conflict. */
   #latestAtStart = 0;
   /** Empty once the ticket has ended. */
   #places: readonly Place[];
@@ -133,7 +142,10 @@ export class Ticket {
   #shared: SharedChange | undefined;
   /** In last-write-wins keyspaces: the latest version of this write. */
   #version: Version | undefined;
-  /** An upper bound for the version of this write. It is set if a later write may have been applied. */
+  /**
+   * An upper bound for this write's version. It is set if a later write may have been applied, so that this write cannot overwrite the
+   * later one.
+   */
   #ceiling: Version | undefined;
   /** The result of this write once a later write has been applied. This write must then not start. */
   #superseded: WriteResult | undefined;
@@ -225,7 +237,8 @@ export class Ticket {
   #startLater<Result>(call: CallContext, send: () => Promise<Result>): Promise<Result> {
     const { ports, sendQueue } = this.#queues.dependencies;
     const { bytes, change } = this.#terms;
-    // Progress on other keys must not pause the timeout for an unavailable key: its writes would time out one by one.
+    // While this key is unavailable, progress on other keys must not pause the timeout. Otherwise its queued writes would time out one
+    // after another, and not together.
     const untilFailing = (at: number): number =>
       Math.min(at, ...this.#places.map(({ queue }) => queue.failingSince ?? at));
     const keyPorts = {
@@ -239,12 +252,14 @@ export class Ticket {
     const started = new Promise<unknown>((resolve, reject) => {
       const over = (error?: KvError): void => {
         this.#wait = undefined;
-        // During an outage, a write that is not part of a shared request cannot be a probe, so it needs the full reserve of time.
+        // While the key is unavailable, an unshared write may start only if it has its full `neededMs` left. Unlike a probe, it gets no
+        // extra time, and could end as unknown.
         const isInOutage = !this.#shared && this.#places.some(({ queue }) => queue.needsProbe);
         const usualMs = isInOutage ? Infinity : sendQueue.writeMs;
         const hasTime = call.resume(ports.clock.monotonicMs(), bytes === undefined ? 0 : usualMs);
         const failure = this.#superseded ? undefined : (error ?? (hasTime ? undefined : late()));
-        // The send queue charges a shared request only for the writes that it sends.
+        // Keep this write's memory reserved until it ends, because the send queue counts only the writes that a shared request really
+        // sends.
         if (!failure && change && this.#shared)
           return resolve(this.#shared.add(call, change, keyPorts).finally(release));
         release();

@@ -34,8 +34,8 @@ import { eventualGroups, groupOfAddition, groupOfPart, kindOf } from './write-or
 import { WriteRequest } from './write-request.ts';
 
 /**
- * The longest time for which a replica normally lacks a write. With a higher value, more missed writes win over a rewritten older value. It
- * must stay below an hour, because replicas that have purged tombstones refuse stamps of that age.
+ * The longest time by which a replica normally lags. `rewrite` backdates its stamp by up to this much, so that writes which its read missed
+ * still win. It must stay below an hour, because replicas that have purged tombstones refuse stamps of that age.
  */
 const maxReplicaLagMs = 15 * 60_000;
 /**
@@ -43,7 +43,10 @@ const maxReplicaLagMs = 15 * 60_000;
  * order for slower functions. A lower value ends such a deadlock sooner.
  */
 const maxFunctionMs = 2000;
-/** Ends a request whose new timestamp would break the call order. The caller never sees it. */
+/**
+ * Thrown to end a request whose new timestamp would break the call order. The write is then queued again, so the caller never sees this
+ * error.
+ */
 const stampOutOfOrder = new Error();
 
 export interface KeyspaceCallDependencies {
@@ -159,7 +162,7 @@ export class KeyspaceCall {
     const { version, contentType, bytes } = found;
     const { clock, ports } = this.#dependencies;
     const ms = Math.max(version.ms + 1, clock.stamp().ms - maxReplicaLagMs);
-    // A new actor makes the version unique.
+    // Use a new random actor, because another write of this client may already have the same backdated stamp.
     const actor = hex(ports.random.bytes(16));
     return this.write(key, { contentType, bytes }, options, { ms, counter: 0, actor });
   }
@@ -229,8 +232,8 @@ export class KeyspaceCall {
   }
 
   /**
-   * An update with a slow function lets later writes pass, and so do the updates that wait for it. Updates still run
-   * one at a time, because they would only conflict with each other.
+   * Runs an update in call order. If its function is slow, later writes to the key may overtake it, and also the updates that wait for it.
+   * Updates of one key still run one at a time, because concurrent updates would only conflict.
    */
   #updateInOrder<Read extends CurrentValue | SiblingsAnswer>(
     job: UpdateJob<Read>,
@@ -327,7 +330,7 @@ export class KeyspaceCall {
       return { contentType, bytes, deadline, ttlMs };
     }
     const shifted = this.#deadlineAt(expiresAt);
-    // A message with a deadline also needs a time to live.
+    // Send a time to live together with the deadline. Otherwise the node would apply the keyspace's default.
     const ttlMs = Math.max(1, shifted - this.#dependencies.clock.stamp().ms);
     return { contentType, bytes, deadline: shifted, ttlMs };
   }

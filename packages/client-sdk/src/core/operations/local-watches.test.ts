@@ -53,7 +53,7 @@ it.each(['watch', 'changes'] as const)(
   },
 );
 
-it('a watch accepts that a key was purged only after a long time without contact', {
+it('a watch accepts a state without a version (a purged tombstone) only after a long time without contact', {
   tags: 'thorough',
 }, async () => {
   script = [stateAt(2), { key, values: [] }];

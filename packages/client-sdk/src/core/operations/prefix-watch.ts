@@ -19,8 +19,8 @@ export interface ChangesOptions extends WatchOptions {
   /** The cursor of a change, from any process, with the same prefix. Default: the present keys are listed first. */
   readonly cursor?: string | null | undefined;
   /**
-   * Gets a newer cursor while the prefix has no changes, after all earlier changes are processed. Store it like that of a change: an
-   * older one may cause a `reset`. The watch waits for the returned promise.
+   * Gets a newer cursor while the prefix has no changes, after all earlier changes are processed. Store it as you store the cursor of a
+   * change, because resuming from an older cursor may cause a `reset`. The watch waits for the returned promise.
    */
   readonly onCursor?: ((cursor: string) => unknown) | undefined;
 }
@@ -77,9 +77,11 @@ export async function* changesOf<Value>(
       if (signal?.aborted === true) throw abortError({ signal });
       if (state.version !== undefined) observed(state.version);
       follower.deliver(state);
-      // Only the last change of a reply may carry the reply's final cursor, which skips all the other changes.
+      // Advance to the reply's final cursor only at its last change. Otherwise a caller that resumes from an earlier change would miss the
+      // rest.
       if (state === last) follower.end(reply, nowMs());
-      // The last argument accepts a state without a version: a key that a journal has listed loses its version only by a purge.
+      // Skip states that are older than ones already delivered. `true` admits a state without a version, because here it means that the
+      // key's tombstone was purged.
       if (readsLocally && !newest.admits(nameOfBytes(state.key), state, true)) continue;
       let change: Change<Value>;
       try {
@@ -106,7 +108,7 @@ async function changeOf<Value>(reader: EntryReader<Value>, state: KeyState, curs
   const key = decodeKey(state.key);
   if (state.values.length === 0)
     return { type: 'delete', key, version: state.version && formatVersion(state.version), cursor };
-  // A spread would read `value`, which throws if siblings are unresolved.
+  // Use `Object.assign`, because a spread would read `value`, which throws if the siblings are unresolved.
   return Object.assign(await reader.changedOf(key, state), { type: 'set', cursor } as const);
 }
 

@@ -234,7 +234,7 @@ describe('in an outage', () => {
     expect(countOf(await keepCharging(60, { timeoutMs: 1000 }, commit), 'unknown')).toBe(6);
   });
 
-  it('a probe ends when its caller aborts it', async () => {
+  it('the request that probes the unavailable key ends when its caller aborts', async () => {
     disturb('+1', silence, silence, silence);
     const first = outcomes([charge(1, { timeoutMs: 1000 })]);
     const aborter = new AbortController();
@@ -246,7 +246,7 @@ describe('in an outage', () => {
     expect((await cluster.settle(ended)).map(({ status }) => status)).toEqual(['rejected', 'fulfilled']);
   });
 
-  it('a probe ends when no write waits for it', async () => {
+  it('the request that probes the unavailable key ends when no write waits for its answer', async () => {
     cluster.everywhere(silence);
     await keepCharging(3, { timeoutMs: 1000 });
     const sent = () => cluster.nodes.flatMap((node) => node.got('change')).length;

@@ -68,7 +68,7 @@ export class SharedChange {
         this.request?.callerLeft(error);
       };
       const late = (): KvError => timeoutError(call.timeoutMs, history());
-      // As for an unshared request, a default timeout pauses only while the request waits.
+      // Pause a default timeout only while the request waits in a queue or for busy nodes, as for an unshared request.
       const whileWaiting = (at: number): number => Math.min(at, this.request?.progress.waitedUntil ?? at);
       const ownPorts = {
         ...ports,
@@ -119,7 +119,7 @@ interface Sending {
   readonly awaited: AbortSignal | undefined;
 }
 
-/** Resolves when all callers have their outcomes, with true if the key has answered the last request. Never rejects. */
+/** Resolves when all callers have their outcomes, with true if the key's owners answered the last request. Never rejects. */
 export async function sendTogether(all: readonly SharedChange[], sending: Sending): Promise<boolean> {
   const { run, ports, awaited } = sending;
   let isAnswered = false;
@@ -155,7 +155,7 @@ function mayConcernOneWrite(error: unknown): boolean {
   return cause instanceof KvError && (!cause.retryable || cause.code === 'DISK_FULL');
 }
 
-/** One request of the driver, with all its attempts. A reply may leave its last changes for the next request. */
+/** One shared request, with all its attempts. If the reply decides only the first changes, the others are sent in the next request. */
 class SharedRequest implements Request<void>, Sharing {
   readonly kind = 'write';
   readonly rules: Request<void>['rules'] = changes.rules;
@@ -183,7 +183,7 @@ class SharedRequest implements Request<void>, Sharing {
     return this.#changes.length > 1 && !this.progress.history.isInDoubt;
   }
 
-  /** Returns a context that lasts until the latest deadline of any caller. Nodes continue the first trace. */
+  /** Returns a context that lasts until the latest deadline of any caller. It carries the trace of the first traced caller. */
   callAt(now: number): CallContext {
     const calls = this.#changes.flatMap(({ callers }) => [...callers].map(({ call }) => call));
     const leftMs = ({ deadline, hasOwnTimeout, timeoutMs }: CallContext): number =>
@@ -195,7 +195,7 @@ class SharedRequest implements Request<void>, Sharing {
   }
 
   callerLeft({ code }: KvError): void {
-    // A caller that aborts does not expect its write to be sent again.
+    // Stop probing, because a caller that aborts does not expect its write to be sent again.
     if (code === 'ABORTED') this.#awaited = undefined;
     this.isOutdated = true;
     this.endIfUnwanted();

@@ -87,7 +87,7 @@ describe('touch', () => {
     const content = { contentType: 'text/plain', codec: 0, rawLength: stored.length };
     cluster.everywhere((message, node) => {
       if (message.type !== 'get') return writeReply(cluster, 'superseded', { winner })(message, node);
-      // The first two reads find earlier touches.
+      // The first two reads return deadlines that earlier touches have set.
       const deadline =
         puts().length < 2
           ? cluster.time.clock.wallMs() + 1000

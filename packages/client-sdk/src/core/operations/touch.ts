@@ -50,7 +50,7 @@ async function touchEventual(
     // A concurrent touch may have set an equally good deadline. Without this check, many touches of one key would compete for ever.
     const { deadline = Infinity } = found;
     if (tries > 0 && deadline >= earliest && deadline <= deadlineNow()) return true;
-    // If another write won, its time to live began before this call. So the loop repeats, and touches the winning value too.
+    // If a concurrent write won, its time to live may have started before this call. So repeat the loop, and touch the winning value too.
     if ((await call.rewrite(key, found, options)).outcome === 'applied') return true;
   }
 }

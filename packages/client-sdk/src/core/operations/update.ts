@@ -53,7 +53,8 @@ const firstPauseMs = 4;
 const maxPauseMs = 200;
 
 /**
- * Checks the caller's condition against each value that is read, and makes the write conditional on that value, so both are one step.
+ * Runs the compare-and-set loop. It checks the caller's condition against the value that it read, and makes the write conditional on that
+ * version, so the check and the write are atomic.
  * @throws KvError `CONFLICT`; `TIMEOUT` if other writers kept interfering until the deadline, in which case nothing was changed
  */
 export async function update(

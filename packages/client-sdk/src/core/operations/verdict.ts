@@ -130,7 +130,9 @@ function writeVerdict(reply: WriteReply, nameOf: NameOf): Verdict<WriteResult> {
   return { type: 'try-again', error, harmless: outcome === 'rejected' };
 }
 
-/** Judges the refusal of the owner that should have assigned the write's dot. That owner stored nothing. */
+/**
+ * Classifies a refused write in a keyspace with siblings. The refusal comes from the owner that creates the sibling, so nothing was stored.
+ */
 function siblingRefusal(reason: string | undefined, receipt: Receipt): Verdict<never> | undefined {
   switch (reason) {
     case 'too-many-siblings': {

@@ -22,7 +22,8 @@ export const lastWriteWins: WriteKind<VersionedWrite, WriteResult> = { message: 
 export const siblingWrites: WriteKind<VersionedWrite, WriteResult> = {
   message: putSibling,
   judge: judgeWrite,
-  // One replica of the key creates the sibling. That replica recognises a retry, but another replica would create a second sibling.
+  // Pin retries to the replica that creates the sibling. That replica recognises a retry, but another replica would create a second
+  // sibling.
   rules: { isPinned: true, adapt: (message, attempt) => siblingAttempt(message as PutSibling, attempt) },
 };
 

@@ -171,7 +171,7 @@ export class KeyWatches {
 
   async #ask(poll: KeyPoll, isWanted: () => boolean): Promise<WatchReply & { readonly route: Route }> {
     for (const key of poll.add) for (const watch of this.#watches.get(nameOfBytes(key)) ?? []) watch.isAsked = true;
-    // The last removal is not retried: a node drops a watcher that is no longer polled.
+    // Do not retry once no watch is left. The poll would only unsubscribe, and the node drops an idle watcher by itself.
     const mayRetry = (): boolean => isWanted() && this.#watches.size > 0;
     const stalls = (isStalled: boolean): void => this.#noteStall(isStalled);
     const [reply, route] = await (this.#poller as Poller).ask({

@@ -9,21 +9,27 @@ import type { Addition } from './write-request.ts';
 /** All writes of an eventual keyspace form one group: versions and contexts order them, in whatever order they arrive. */
 export const eventualGroups: readonly string[] = ['eventual'];
 
-/** With bounds, only equal additions commute. The time to live is part of the group, because the first addition may create the counter. */
+/**
+ * Returns the group of additions that commute with this one. Additions with bounds commute only if they are identical. The time to live is
+ * part of the group, because the first addition may create the counter.
+ */
 export function groupOfAddition(addition: Addition): string {
   const { by, min, max, ttlMs } = addition;
   return hasBounds(addition) ? `add ${ttlMs} ${by} ${min} ${max}` : `add ${ttlMs}`;
 }
 
-/** An addition with bounds runs alone, because it decides whether the other keys of its change are written. */
+/**
+ * Returns the group of one part of an atomic change. An addition with bounds has no group and runs alone, because it may fail the whole
+ * change, so its order matters.
+ */
 export function groupOfPart({ condition, to }: AtomicPart): string | undefined {
   if (to === undefined) return 'check';
   return to.type === 'add' && condition.type === 'none' && !hasBounds(to) ? groupOfAddition(to) : undefined;
 }
 
 /**
- * Groups writes by permission and size, for which nodes may refuse them. Sizes are rounded up to a power of two, because the limit is a
- * power of two.
+ * Returns the same string for writes that a node would accept or refuse alike, by permission and by size. Sizes are rounded up to a power
+ * of two, because the size limit is a power of two.
  */
 export function kindOf(value: EncodedValue | undefined): string {
   return value === undefined ? 'delete' : `put ${Math.ceil(Math.log2(Math.max(1024, value.bytes.length)))}`;

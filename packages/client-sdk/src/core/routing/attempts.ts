@@ -55,7 +55,7 @@ export class Attempts {
     return this.#known.candidates().some((each) => this.#triedAt(each)?.times !== Number.POSITIVE_INFINITY);
   }
 
-  /** Counts an attempt at this node. */
+  /** Records an attempt at this node, so that nodes with fewer attempts are tried first. */
   count(to: string): void {
     const tried = this.#triedAt(to);
     if (tried !== undefined) tried.times += 1;
@@ -64,7 +64,7 @@ export class Attempts {
     else this.#tried.push({ at: to, times: 1 });
   }
 
-  /** Stops counting the last attempt against this node, for example because its link was dead. */
+  /** Subtracts the last attempt from this node's count, so that the node does not rank lower for a failure such as a dead link. */
   forgive(at: string): void {
     const tried = this.#triedAt(at);
     if (tried !== undefined) tried.times -= 1;

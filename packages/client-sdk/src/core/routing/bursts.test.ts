@@ -15,7 +15,7 @@ beforeEach(async () => {
   cluster.everywhere(writeReply(cluster, 'applied'));
 });
 
-/** A value so large that only four fit into the window of one node. */
+/** A value so large that only four fit into the send window of one connection. */
 const large = new Uint8Array(2 * 1024 * 1024);
 
 async function outcomes(calls: readonly Promise<unknown>[]): Promise<Record<string, number>> {
@@ -107,7 +107,7 @@ describe('many calls at once', () => {
     ends.length = 0;
     await offer(1000);
     expect(new Set(ends.map(({ code }) => code))).toEqual(new Set(['done', 'BUSY rejected']));
-    // 16 requests are in flight, so 2 s serve about 106.
+    // With 16 requests in flight, about 106 calls can finish within 2 s.
     expect(ends.filter(({ code }) => code === 'done').length).toBeGreaterThan(95);
     expect(ends.filter(({ code, ms }) => code !== 'done' && ms > 125).length).toBeLessThan(50);
     expect(await outcomes([values.set('a', 1), values.set('b', 1, { timeoutMs: 5000 })])).toEqual({ done: 2 });
@@ -162,7 +162,7 @@ describe('many calls at once', () => {
     expect(await outcomes(calls)).toEqual({ done: 64, BUSY: 36 });
   });
 
-  it('wait at most a minute for busy nodes before their default timeout counts', async () => {
+  it('wait at most a minute for busy nodes before their default timeout starts to run', async () => {
     cluster.everywhere(refuse('BUSY'));
     const startedAt = cluster.time.now;
     expect(await cluster.failure(values.set('a', 1))).toMatchObject({ code: 'BUSY', outcome: 'rejected' });

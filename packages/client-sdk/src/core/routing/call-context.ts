@@ -59,7 +59,10 @@ export class CallContext {
     return leftMs >= writeMs;
   }
 
-  /** Records that the call was in a queue that advanced between these moments. A default timeout does not count this time. */
+  /**
+   * Postpones the deadline by the time between these moments, during which the call waited in a queue that was advancing. An explicit
+   * timeout is not postponed.
+   */
   paused(from: number, to: number): void {
     if (this.hasOwnTimeout) return;
     this.#deadline += Math.max(0, to - Math.max(from, this.#knownTo));

@@ -30,7 +30,7 @@ it.each([1, 3])(
     const keepReading = async () => {
       for (let key = 0; !isOver; key += 1) await Promise.all([values.get(`${key % 16}`), pause(5)]);
     };
-    // A value of this size gets no early hedge.
+    // The value is too large for an early hedge, so an early hedge cannot affect this test.
     const write = values.set('key', 'x'.repeat(100_000), { timeoutMs: 10_000 }).finally(() => (isOver = true));
     expect((await cluster.settle(Promise.all([write, keepReading()])))[0]).toMatchObject({ outcome: 'applied' });
     expect(cluster.nodes.flatMap((node) => node.got('put'))).toHaveLength(count + 1);

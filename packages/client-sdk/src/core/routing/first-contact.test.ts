@@ -136,7 +136,7 @@ describe('the release check in the hello', () => {
     expect([cluster.dials.length, cluster.node(0).received]).toEqual([1, []]);
   });
 
-  it('makes the client avoid an older node among nodes of 0.10.0', async () => {
+  it('makes the client avoid a node that is older than 0.10.0, and use the nodes that run 0.10.0', async () => {
     const cluster = new FakeCluster();
     for (const node of cluster.nodes) node.release = { features: allFeatures, highestProtocol: 10 };
     cluster.node(0).release = before10;
@@ -145,7 +145,7 @@ describe('the release check in the hello', () => {
     expect(cluster.node(0).received).toEqual([]);
   });
 
-  it('gets the current release from the client', async () => {
+  it('receives a hello in which the client announces the current release', async () => {
     const cluster = new FakeCluster();
     await cluster.connect();
     expect(cluster.node(0).hellos.map(releaseOf)).toEqual([thisRelease]);

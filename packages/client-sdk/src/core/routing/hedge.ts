@@ -2,11 +2,11 @@
  * Decides when a request goes to another node while its last attempt may still be answered. There are three reasons:
  *
  * - The attempt is _late_, by the rule in `quick-replicas.ts`. This covers gets and last-write-wins writes, which are cheap to repeat.
- * - Its node is _unresponsive_. This covers every request. A node that answers other requests is busy, not unresponsive. It may also
- *   be silent because all requests of this client wait there. So a budget limits early verdicts. Without it, the request pings its node
- *   and the next one, and leaves early only if the next one answers far sooner.
- * - The attempt is _stuck_: it has used a quarter of the request's time, and at least 1 s, at a node that answers later requests. That
- *   node may be cut off from the replicas of this key. It is not avoided for other requests.
+ * - Its node is _unresponsive_. This covers every request. A node that answers other requests is busy, not unresponsive. It may also be
+ *   silent because all requests of this client wait there. So a budget limits how often a node is declared unresponsive early. When the
+ *   budget is used up, the request pings its node and the next one, and fails over early only if the next one answers far sooner.
+ * - The attempt is _stuck_: it has used a quarter of the request's time, and at least 1 s, at a node that answers later requests. That node
+ *   may be cut off from the replicas of this key. It is not avoided for other requests.
  *
  * All moments are in monotonic milliseconds.
  */
@@ -69,8 +69,8 @@ export const maxHedgeDelayMs = 1000;
 /** A node that ignores a ping while other nodes answer counts as unresponsive after this many hedge delays. */
 const delaysIfAlone = 3;
 /**
- * The silence limit grows by this multiple of the next node's ping delay. If all nodes lack CPU time, the next node may answer first by
- * chance.
+ * The allowed silence is extended by this multiple of the next node's ping delay. If all nodes lack CPU time, the next node may answer
+ * first by chance, and that must not cause a failover.
  */
 const starvedFactor = 4;
 const maxStarvedMs = 2 * maxHedgeDelayMs;
@@ -140,7 +140,8 @@ export class Hedge {
   isStuck(now: number): boolean {
     if (this.#stuckCheckAt > now || this.#attempt === undefined) return false;
     const { session, askedAt } = this.#attempt;
-    // On a slow link the answer may be arriving, and a second copy would only take its bandwidth.
+    // An attempt is not stuck while a frame is arriving: on a slow link that may be the answer, and a second copy would compete for
+    // bandwidth.
     const isStuck = session.lastAnswered > askedAt && !session.isMidFrame && !this.#isKnownSlow(session, now);
     this.#stuckCheckAt = isStuck ? never : now + this.#delayMs;
     return isStuck;

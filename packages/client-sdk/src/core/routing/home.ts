@@ -26,9 +26,9 @@ export interface HomeDependencies {
 /** The data centre that the client belongs to. */
 interface Site {
   readonly name: string | undefined;
-  /** The ids of its members. They identify it when it gets another name. */
+  /** The ids of the data centre's members. They identify the data centre if it is renamed. */
   readonly members: ReadonlySet<string>;
-  /** The index of the seed that chose it, or -1 if the client named it. */
+  /** The index of the seed that lies in this data centre and made it the home, or -1 if the option `dataCentre` named it. */
   readonly rank: number;
 }
 
@@ -156,7 +156,10 @@ export class Home {
     return largerThan(1) ?? largerThan(0) ?? usable[0] ?? home;
   }
 
-  /** True if requests reached no node of this data centre. A few failures suffice, because one request tries only some nodes. */
+  /**
+   * True if no node of this data centre is up, and `maxMembers` of its nodes (or all, if fewer) have failed. One request tries only some
+   * nodes, so waiting for all to fail could take for ever.
+   */
   #hasFailed(name: string | undefined): boolean {
     const peers = this.#peersIn(name);
     if (peers.some(({ state }) => state === 'up')) return false;

@@ -1,7 +1,7 @@
 /**
- * Looks up a keyspace that the client does not know, or knows under an old id. It may have been created after the
- * topology was fetched. Any one node may have missed that, but a majority of the voters has not, once the change is
- * announced. Until then one node may know more than they do, so a node that has shown a later epoch is asked too.
+ * Looks up a keyspace that the client does not know, or knows under an old id. It may have been created after the topology was fetched. A
+ * single node may have missed the creation, but once it is announced, any majority of the voters includes one that knows it. Before that,
+ * another node may know more than the voters, so a node that has reported a later epoch is asked too.
  */
 import { majority } from '@kv/quorum';
 import type { ClientPorts } from '../transport/ports.ts';
@@ -106,7 +106,10 @@ export class KeyspaceSeeker {
     });
   }
 
-  /** True if one of these nodes has heard a majority of the voters. A client behind a tunnel cannot ask them itself. */
+  /**
+   * Asks these nodes to consult the voters, which a client behind a tunnel cannot reach itself. Returns true if one node reached a
+   * majority.
+   */
   async #askVotersThrough(addresses: readonly string[]): Promise<boolean> {
     for (const address of addresses) {
       const { failure } = await this.#dependencies.fetchTopology(address, { ofVoters: true });

@@ -23,7 +23,7 @@ async function start(roundTripMs: number): Promise<void> {
   const kv = await cluster.connect();
   [values, strong] = [kv.keyspace(), kv.keyspace('strong')];
   await getAll();
-  // A fake node would greet a new link at once, and that link would replace the slow link.
+  // Drop new dials: a fake node would greet a new link at once, and that link would replace the slow link.
   cluster.route = () => 'dropped';
 }
 

@@ -53,7 +53,7 @@ function refuseHotKey(): void {
 describe.each(['get', 'set'] as const)('NodeShares beside a backlog of %s for a hot key', (name) => {
   const use = uses[name];
 
-  it('sends a burst to other nodes at once, although refusals have cut the common limit', async () => {
+  it('sends a burst to other nodes at once, although BUSY answers have lowered the shared send limit', async () => {
     const burst = () => Promise.all(others.map((key) => use(key)));
     for (let round = 0; round < 10; round++) await cluster.settle(burst());
     const calmMs = await millisecondsOf(burst);

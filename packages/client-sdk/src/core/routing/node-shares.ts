@@ -89,7 +89,8 @@ export class NodeShares implements Shares {
   }
 
   ended(queued: Queued, isLate: boolean): void {
-    // A node sees only its part of the requests, but its limit must adapt as quickly as the common one.
+    // Weight each request by the number of nodes. A node gets only its part of the requests, but its limit must adapt as quickly as the
+    // common limit.
     this.#shareOf(queued)?.limit.count(isLate, this.#nodes);
   }
 

@@ -34,7 +34,7 @@ export interface Placement {
  */
 export type Place = (state: TopologyState, seeds: readonly string[], home?: string) => Placement;
 
-/** Sends every request to the seeds. Any node may be behind a seed, so no seed counts as a replica. */
+/** Sends every request to the seeds. A seed may be a load balancer in front of any node, so no seed is treated as a replica of a key. */
 export const atSeeds: Place = (_state, seeds) => {
   const owners = { addresses: seeds, replicas: [] };
   return { addresses: seeds, partitionOf: () => 0, startOf: () => 0, ownersOf: () => owners };

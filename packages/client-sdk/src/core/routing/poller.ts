@@ -1,9 +1,9 @@
 /**
  * Sends the long polls of one watcher. It stays with one node, which holds the watcher, until that node fails or cannot reach the owners,
- * or is not in the data centre that the client uses.
- * Polls bypass the send queue and never hedge, because they are slow by design. They are retried for as long as the watch lasts.
+ * or is not in the data centre that the client uses. Polls bypass the send queue and never hedge, because they are slow by design. They are
+ * retried for as long as the watch lasts.
  *
- * It takes the nodes in rounds, and not by their counts of attempts as a request does. After a long outage a new node would have the
+ * It tries the nodes round-robin, whereas a request picks the node with the fewest attempts. After a long outage a new node would have the
  * lowest count for a long time, and would get every poll even if it is dead.
  */
 import type { Stamp } from '@kv/quorum';
@@ -51,7 +51,10 @@ const answerWithinMs = 5000;
 const pingAfterMs = 500;
 /** A stalled watcher changes its node at most once in this time, because a key may be unreadable at every node. */
 const moveEveryMs = 10_000;
-/** A node retries an unreadable key every second. After this time, the node has noticed if the key has become readable again. */
+/**
+ * How long the poller waits before it moves to a node that can read a key. Its current node retries the key every second, and may recover
+ * meanwhile.
+ */
 const rereadMs = 2000;
 /** The number of other nodes that one probe asks for an unreadable key. */
 const probedNodes = 2;
@@ -122,7 +125,7 @@ export class Poller {
       if (poll.mayRetry?.() === false) throw error;
       // A new keyspace may now have the same name. So the watch ends only if the topology no longer lists the name.
       if (error.code === 'UNKNOWN_KEYSPACE') gone = route.keyspaceId;
-      // One node may not have heard of a new token yet.
+      // Tolerate two UNAUTHENTICATED errors, because a node may not know a new token yet.
       else if (verdict.type === 'refused' || (error.code === 'UNAUTHENTICATED' && ++rejections > 2)) throw error;
       const fatal = replaced(() => route.addresses);
       if (fatal !== undefined) throw fatal;
@@ -157,8 +160,8 @@ export class Poller {
   }
 
   /**
-   * Moves to another node if the reply shows a stall. An unreadable key holds the cursor back, so a move repeats all later changes. The
-   * poller therefore moves only to a node that can read the key.
+   * Moves to another node if the reply shows a stall. The cursor cannot advance past an unreadable key, so a new node would send all later
+   * changes again. The poller therefore moves only to a node that can read the key.
    */
   #heard<Reply extends PollReply>(reply: Reply, route: Route, signal: AbortSignal | undefined): Reply {
     const { stalled, unreadable } = reply;
@@ -184,7 +187,8 @@ export class Poller {
     const stall = this.#stall;
     const keys = { add: [key], remove: [] };
     const message = { type: 'watch', watcher: 0, sequence: 1, received: 0, ...keys, waitMs: rereadMs } as const;
-    // A refusal counts as readable: if the caller may not watch the key, only a move can show whether that node can read it.
+    // Treat a refusal as success. If the caller may not watch this single key, only moving to that node can show whether the node can read
+    // it.
     const judge = (answer: Message): Verdict<boolean> => ({
       type: 'settled',
       result: answer.type === 'watch-reply' && answer.states.length + answer.refused.length > 0,

@@ -7,7 +7,7 @@ import { onAbort } from './signals.ts';
 export interface QueuePorts extends Pick<ClientPorts, 'clock' | 'timers'> {
   /** The time of the last answer from any node, in monotonic milliseconds. */
   readonly heardAt: () => number;
-  /** The time at which a request last got its result. The client's queues have advanced until this time. */
+  /** The time at which a request last got its result. Until then the queues were advancing, so waiting did not use up default timeouts. */
   readonly settledAt: () => number;
   /** If no node answers, returns the error for a request that could not be sent. */
   readonly outage: () => KvError | undefined;

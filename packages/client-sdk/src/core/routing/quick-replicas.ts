@@ -15,7 +15,10 @@ import type { Owners } from './placement.ts';
  * the first attempt.
  */
 const maxHedgedBytes = 64 * 1024;
-/** The extra wait for another data centre. With the usual limit, it covers the three round trips of a strong write, at 600 ms each. */
+/**
+ * The extra wait for another data centre. Added to the usual silence limit, it covers the three round trips of a strong write, at 600 ms
+ * each.
+ */
 const maxLinkWaitMs = 1000;
 const never = Number.POSITIVE_INFINITY;
 
@@ -33,7 +36,10 @@ function choose(peers: Peers, replicas: readonly string[], kind: RequestKind, no
   return chooseReplica(replicas, (address) => peers.at(address).speedAt(kind), now);
 }
 
-/** A write through a non-replica cannot be retried. So such a node is asked only if it may reach replicas that this client cannot reach. */
+/**
+ * Returns the nodes for a pinned write. If it is sent through a non-replica, it cannot be retried. So such a node is asked only if it may
+ * reach replicas that this client cannot reach.
+ */
 function forPinned(
   peers: Peers,
   { addresses, replicas }: Owners,
@@ -67,7 +73,7 @@ function spareFor(
   kind: RequestKind,
   now: number,
 ): string | number {
-  // Under overload, a write with two attempts in flight would more often end as unknown.
+  // Do not hedge while the answer is arriving. Do not hedge a write under overload, because two attempts would more often end as unknown.
   if (session.isReceivingAnswer || (request.kind === 'write' && queue.isOverloaded(now))) return never;
   const { alternatives = [] } = topology().ownersNow(request.to);
   const spares = alternatives.filter(

@@ -27,7 +27,7 @@ export class RefusalTimer {
         this.#isFailing = true;
         resolve();
       });
-      // The second timer runs after all promise jobs of the first timer.
+      // Clear the flag in a second timer, which runs only after the rejected callers have had the chance to retry.
       this.#timers.set(ms, () => (this.#isFailing = false));
     });
     this.#next = { at: now + ms, due };

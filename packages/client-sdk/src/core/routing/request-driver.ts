@@ -287,7 +287,7 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates, Requ
     if (this.#sent?.[0] !== pending) this.#checkSilentLinks();
   }
 
-  /** Continues the request as if it had not hedged. */
+  /** Handles a hedge that its node declined because the value is too large. The request continues as if it had not hedged. */
   #hedgeWasTooLarge({ session: { address } }: PendingRequest): void {
     this.#outcome.withdrawn(address);
     this.#attempts.forgive(address);
@@ -379,7 +379,7 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates, Requ
     this.#hedge.stop();
     this.#pause?.cancel();
     this.#pause = this.#dependencies.ports.timers.set(forMs, () => {
-      // A busy process may run this timer after the deadline, and before the alarm.
+      // Check the deadline here, because a busy process may run this timer after the deadline but before the alarm has failed the request.
       this.#failIfOver(this.#now());
       if (isBusy && this.#sent?.some((pending) => this.#mayAnswer(pending)) === true) this.#backOff(forMs, true);
       else this.#tryNext();

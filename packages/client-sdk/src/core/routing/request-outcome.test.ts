@@ -164,7 +164,7 @@ it('a strong write answered with `forgotten` is retried with a later timestamp, 
   expect(after(strong, 'lost', 'forgotten').step).toBe('fail');
 });
 
-it('a pinned write in doubt fails if its node may not recognise a retry', () => {
+it('a pinned write that may have been applied fails instead of retrying, if its node may not recognise the retry', () => {
   const outcome = new RequestOutcome(sibling);
   outcome.began('a');
   outcome.sent('a');

@@ -41,7 +41,7 @@ export class RequestOutcome {
   /** Set once further attempts are useless. */
   finalError: KvError | undefined;
   readonly #request: Pick<Request<unknown>, 'kind' | 'rules'>;
-  /** Harmless attempts are removed, because they prove nothing about the write. */
+  /** The attempts that are open or in doubt. Harmless attempts are removed, because they cannot have applied the write. */
   #attempts: Attempt[] = [];
   #isStampForgotten = false;
   #wasUnauthenticated = false;
@@ -110,7 +110,7 @@ export class RequestOutcome {
     const { isInDoubt } = this;
     if (isInDoubt && !recognisesRetry) return 'fail';
     const isForgotten = error.code === 'OPERATION_FORGOTTEN' && this.#request.rules?.isStrong === true;
-    // The key no longer remembers whether the write was applied, so a retry cannot find out.
+    // Give up: the key no longer stores whether the write was applied, so a retry cannot find out.
     if (isForgotten && isInDoubt && !this.isTrying) return 'fail';
     if (error.code === 'WRITE_TOO_OLD' && isInDoubt) return this.#giveUp(error);
     if (ending.type === 'lost' && ending.cause === 'unauthenticated') {
@@ -119,7 +119,7 @@ export class RequestOutcome {
       this.#wasUnauthenticated = true;
     }
     this.#isStampForgotten ||= isForgotten;
-    // A node's answer is more informative than a failure to reach another node.
+    // Do not let UNREACHABLE replace an earlier error, because a node's answer is more informative.
     if (error.code !== 'UNREACHABLE' || this.lastError === undefined) this.lastError = error;
     return stampRefusals.has(error.code) && !isForgotten && !isInDoubt ? 'restamp' : 'retry';
   }

@@ -32,7 +32,10 @@ export interface Request<Result> {
 export interface RetryRules {
   /** True if only the first node can recognise a retry. Once the write may have arrived there, no other node is tried. */
   readonly isPinned?: boolean;
-  /** True if a strong key recognises a retry by its timestamp. The key remembers only its latest writes. */
+  /**
+   * True if a strong key recognises a retry by its timestamp. The key stores the timestamps of only its latest writes, so a late retry may
+   * be refused.
+   */
   readonly isStrong?: boolean;
   /** True if two concurrent attempts do harm, so that the write is not hedged early. */
   readonly isCostly?: boolean;

@@ -16,7 +16,7 @@ export class SendLimit {
   #ended = 0;
   #late = 0;
   readonly #bounds = new Set<{ readonly ms: number }>();
-  /** The lowest latency bound in `#bounds`. It rises only when the limit is adjusted. */
+  /** The lowest latency bound in `#bounds`. A removed bound stays in effect until the send limit is next adjusted. */
   #boundMs = Number.POSITIVE_INFINITY;
   /** When a refusal last halved the limit, in monotonic milliseconds. */
   #cutAt = Number.NEGATIVE_INFINITY;

@@ -17,7 +17,10 @@ import { SendLimit } from './send-limit.ts';
  * The most bytes in flight. A higher value is faster for large values and distant nodes, but leaves more writes in doubt if a node is lost.
  */
 export const maxBytesInFlight: number = 7 * 1024 * 1024;
-/** Reads may use this fraction of the limit even while writes use all of it, because a running backup delays only writes. */
+/**
+ * Reads may use this fraction of the limit even while writes use all of it. A running backup delays only writes, which must not block
+ * reads.
+ */
 const readShare = 0.25;
 /** Limits the memory of waiting requests, because a program can make more calls than fit in memory. */
 const maxWaitingBytes = 256 * 1024 * 1024;
@@ -60,7 +63,10 @@ export interface Shares {
   waits(queued: Queued, wait: QueueWait): () => void;
   /** Records that a request begins or ceases to be in flight. */
   count(queued: Queued, change: 1 | -1): void;
-  /** Records that a node was busy. Returns true if the request is still within its share. */
+  /**
+   * Records that a node refused the request as busy. Returns true if the request still fits its node's share, and so need not return to the
+   * queue.
+   */
   keepsRefused(queued: Queued, sentAt: number, now: number): boolean;
   ended(queued: Queued, isLate: boolean): void;
 }
@@ -118,7 +124,7 @@ export class SendQueue {
   enter(queued: Queued): void {
     if (this.#hasRoom(queued.request.kind) || this.#shares?.admits(queued)) return this.#begin(queued);
     this.#wait(queued, this.#waiting);
-    // A share may be unused although requests wait for it, if the request that blocked them has failed.
+    // Admit waiting requests if their node's share has room. That happens if the request that blocked them failed while it was queued.
     if (this.#shares?.next(queued)) this.#letIn(queued);
   }
 

@@ -59,7 +59,7 @@ it('a node that refuses at once attracts no requests for the keys of other nodes
 });
 
 describe('with one frozen node', () => {
-  /** The client has used all nodes. `first` is the node that the key `a` goes to. */
+  /** Sets up a client that has already used all nodes. `first` is the node that the key `a` goes to. */
   async function warmUp(centres: readonly string[] = []) {
     const cluster = new FakeCluster();
     for (const [index, node] of cluster.nodes.entries()) node.dataCentre = centres[index];
@@ -125,12 +125,12 @@ describe('with one frozen node', () => {
     expect(putVersions(cluster)).toHaveLength(1);
   });
 
-  /** The client has seen `first` take 700 ms to answer a ping. All nodes now answer `BUSY`. */
+  /** Lets the client see `first` take 700 ms to answer a ping, and then makes all nodes answer `BUSY`. */
   async function fallBehind() {
     const { cluster, values, first } = await warmUp();
     const serve = first.behaviour;
     first.worksForMs = 700;
-    // A fake node would greet a new link at once, and that link would replace the slow link.
+    // Drop new dials: a fake node would greet a new link at once, and that link would replace the slow link.
     cluster.route = () => 'dropped';
     await cluster.settle(values.set('a', 1));
     await cluster.time.pass(1000);
@@ -138,7 +138,7 @@ describe('with one frozen node', () => {
     return { cluster, values, first, serve };
   }
 
-  it('a put that the other nodes refuse avoids the node until it has caught up', async () => {
+  it('a put that the other nodes refuse is not sent to the slow node until that node has caught up', async () => {
     const { cluster, values, first, serve } = await fallBehind();
     first.behaviour = serve;
     const error = await cluster.failure(values.set('a', 2, { timeoutMs: 600 }));
@@ -165,7 +165,7 @@ describe('with one frozen node', () => {
     expect(putVersions(cluster)).toHaveLength(nodes);
   });
 
-  /** Every node has a value of 1 MB. Returns the nodes that have sent it. */
+  /** Makes every node serve a value of 1 MB. Returns the nodes that have sent the value. */
   function holdLargeValue(cluster: FakeCluster) {
     const senders: string[] = [];
     const send: Behaviour = (message, node) => {

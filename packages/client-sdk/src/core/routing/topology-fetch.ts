@@ -42,7 +42,8 @@ export async function fetchTopology(
 ): Promise<Fetched> {
   const answer = await ask(dependencies, address, options);
   if (!('type' in answer)) return answer;
-  // A node that checks rights has consulted the voters too, but then answers UNKNOWN_KEYSPACE. So a plain request fetches its topology.
+  // A node that checks permissions answers UNKNOWN_KEYSPACE after consulting the voters. Its topology is then current, so fetch it with a
+  // plain request.
   if (options.ofVoters === true && answer.type === 'error' && answer.code === 'UNKNOWN_KEYSPACE') {
     return fetchTopology(dependencies, address);
   }

@@ -46,7 +46,7 @@ describe('WriteClock', () => {
     expect(clock.deadlineAfter(2 ** 48 - 1)).toBe(253_402_300_799_999);
   });
 
-  it('is set back by a prompt answer, but not by an answer that was delayed in transit', () => {
+  it('lowers its estimate of the time after a prompt answer, but not after an answer that was delayed in transit', () => {
     const { clock, pass, cluster } = machine(0);
     clock.heard({ ms: cluster(), counter: 0 }, told(cluster()));
     pass(10_000);

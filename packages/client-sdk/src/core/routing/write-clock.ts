@@ -1,10 +1,10 @@
 /**
- * Stamps each write once, so that a retry through another coordinator is the same write, and computes the deadlines of
- * values. Both follow the clock that a node reported last. Stamps are higher than everything that the client has heard
- * from the cluster. This machine's wall clock counts only until a node has answered.
+ * Stamps each write once, so that a retry through another coordinator is the same write, and computes the deadlines of values. Both follow
+ * the clock that a node reported last. Stamps are higher than everything that the client has heard from the cluster. This machine's wall
+ * clock is used only until a node has answered.
  *
- * If a node refuses a stamp, the clock is set back and takes a new actor. Writes in flight may carry the stamps that it
- * now issues again, and no two writes may share a version.
+ * If a node refuses a stamp, the clock is set back and takes a new actor. Writes in flight may carry the stamps that it now issues again,
+ * and no two writes may share a version.
  */
 import { compareStamps, HybridLogicalClock, type Stamp, type Version, zeroStamp } from '@kv/quorum';
 import type { Clock } from '../transport/ports.ts';
@@ -15,8 +15,9 @@ const maxDeadlineMs = 253_402_300_799_999;
 /** This machine's wall clock and monotonic clock are trusted while they drift apart by no more than this. */
 const maxDriftMs = 1000;
 /**
- * The client stops stamping above a version if the nodes refuse such stamps for this long, and no node knows the version. A reachable
- * member passes its stamps on sooner. The value is below the default timeout, so that one call recovers.
+ * If nodes refuse the client's stamps for this long, and none of them knows the highest observed version, the client stops stamping above
+ * that version. A reachable member would have spread the version sooner. The time is below the default timeout, so that a single call can
+ * recover.
  */
 const maxUnknownMs = 3000;
 
@@ -71,7 +72,7 @@ export class WriteClock {
     if (clock === undefined) return;
     this.#isEstimateRefused = false;
     const { ms, ageMs } = clock;
-    // The answer may have been delayed in transit. The previous estimate corrects its clock reading, by at most one round trip.
+    // The clock reading may be up to one round trip old. So keep the previous estimate if it is later, but by no more than that round trip.
     const known = this.#knownMs();
     const nodeMs = Math.min(Math.max(ms, known ?? ms), ms + ageMs);
     this.#node = { nodeMs, ...this.#ownClocks() };
@@ -114,8 +115,8 @@ export class WriteClock {
   }
 
   /**
-   * Makes the next stamp the time at which its request will reach the node. A busy key forgets all stamps that are a few
-   * rounds old, so it would refuse a distant client for ever. The estimate of the nodes' time is half a round trip behind.
+   * Makes the next stamp the time at which its request will reach the node. A frequently written strong key refuses stamps older than its
+   * last few writes, so it would otherwise always refuse a distant client. The estimate of the nodes' time is half a round trip behind.
    */
   leadBy(roundTripMs: number): void {
     const arrivalMs = Number.isFinite(roundTripMs) ? Math.trunc(this.#stampMs() + roundTripMs) : 0;
@@ -137,8 +138,8 @@ export class WriteClock {
   }
 
   /**
-   * Estimates the nodes' time by the faster local clock. The monotonic clock may stop in sleep, and nodes detect a stamp that is ahead, but
-   * not a stamp that is behind.
+   * Estimates the nodes' time with whichever local clock has advanced more, because the monotonic clock may stop while the machine sleeps.
+   * Erring ahead is safer: nodes refuse a stamp that is too far ahead, but cannot detect one that is behind.
    */
   nowMs(): number {
     if (this.#node === undefined) return this.#clock.wallMs();

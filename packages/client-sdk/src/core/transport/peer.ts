@@ -16,7 +16,7 @@ export type PeerState = 'new' | 'up' | 'down' | 'unreached';
  * Whether the node should get more work.
  * - `ready`: there is no sign of trouble.
  * - `busy`: it has lately refused a request as `BUSY`, but it answers promptly.
- * - `behind`: it has lately left even a ping waiting.
+ * - `behind`: it has lately been slow to answer even a ping.
  * - `failed`: it is down or unreached.
  */
 export type PeerCondition = 'ready' | 'busy' | 'behind' | 'failed';
@@ -79,7 +79,9 @@ export class Peer {
   /** The sessions whose token is no longer valid. They get no new requests, and close once all their requests are answered. */
   readonly #outdated = new Set<Session>();
   #check: LinkCheck | undefined;
-  /** The last session that took the place of a silent one. */
+  /**
+   * The last session that replaced a silent one. It is not checked before its first answer, so a slow link is not replaced twice in a row.
+   */
   #replacement: Session | undefined;
   /** While the peer is down or unreached: when to probe it next. */
   #probeAt = 0;
@@ -242,8 +244,8 @@ export class Peer {
     const check = this.#check;
     if (check?.spare === session) {
       this.#check = undefined;
-      // The old node is gone, but may have received the requests on the suspect link. So they must not get the harmless cause
-      // `other-cluster`.
+      // Another cluster now answers here, so close the suspect link too. The old node may have received its requests, so do not pass on the
+      // cause `other-cluster`, which would mark them as not applied.
       if (cause === 'other-cluster') check.suspect.close(reason);
       return;
     }

@@ -127,7 +127,7 @@ export class Session {
   isMidFrame = false;
   readonly #handlers: SessionHandlers;
   readonly #link: Link;
-  /** The client trusts its node, so the decoder allocates the whole announced length of a frame at once. */
+  /** The client trusts the lengths that its node announces, so the decoder allocates the whole announced length of a frame at once. */
   readonly #decoder = new FrameDecoder(undefined, Infinity);
   readonly #greeting: Timer;
   /** Requests that were sent and not answered. */
@@ -271,7 +271,7 @@ export class Session {
   }
 
   /**
-   * Sends a request that a node answers at once. The answer only moves {@link heardAt}, and does not show that the node serves requests.
+   * Sends a request that a node answers at once. The answer only updates {@link heardAt}, and does not show that the node serves requests.
    */
   ping(): void {
     if (this.#state !== 'open' || this.#pingId !== undefined) return;
@@ -289,7 +289,7 @@ export class Session {
     try {
       this.#link.send(encodeFrame(greeting, this.#handlers.hello()));
     } catch (error) {
-      // The token may be missing or unreadable.
+      // Building the hello reads the token, and throws if the token is missing or unreadable.
       this.#lose(messageOf(error));
     }
   }
@@ -318,7 +318,7 @@ export class Session {
     this.#sent.add(pending);
     this.#sentBytes += pending.bytes;
     if (pending.kind !== undefined) this.speedAt(pending.kind)?.asked(pending.sentAt);
-    // Decoding a page of a scan blocks the event loop, so the request for the next page must leave first.
+    // Flush a scan request at once, so that the node prepares the next page while decoding the current page blocks the event loop.
     this.#link.send(frame, isScan);
   }
 

@@ -201,7 +201,7 @@ function readToken(token: ConnectOptions['token']): Target['token'] {
 }
 
 function checkedToken(token: unknown): string {
-  // A token that comes from a file or a secret often has a line end.
+  // Trim the token, because a token from a file or a secret often ends with a newline.
   const text = typeof token === 'string' ? token.trim() : '';
   if (/^kv_\w{8}_[\w-]+$/.test(text)) return text;
   throw invalid('token must be the whole kv_ token that kv token create printed');

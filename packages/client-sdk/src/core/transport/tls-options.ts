@@ -45,8 +45,8 @@ function notPem(name: string, text: string): string {
 }
 
 /**
- * Decodes a file of certificates or a token, by its byte order mark or as UTF-8. Only its comments can have characters outside ASCII, so
- * they may hold any bytes.
+ * Decodes a file of certificates or a token, by its byte order mark or as UTF-8. Invalid bytes are tolerated, because only the file's
+ * comments can contain characters outside ASCII.
  * @param whose names the file in the error message
  * @throws KvError INVALID_TARGET
  */

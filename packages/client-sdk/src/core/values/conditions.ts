@@ -1,4 +1,6 @@
-/** The conditions of writes, `ifMatch` and `ifAbsent`: each write honours them or refuses them. */
+/**
+ * The write conditions `ifMatch` and `ifAbsent`. A write that cannot check its condition fails, so a condition is never silently ignored.
+ */
 import { formatVersion, parseVersion, QuorumError, sameVersion, type Version } from '@kv/quorum';
 import type { ChangeCondition } from '@kv/wire';
 import { needsStrongKeyspace } from '@kv/wire/internal';

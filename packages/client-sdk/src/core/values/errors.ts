@@ -137,7 +137,7 @@ export class KvError extends Error {
     if (raw !== undefined || siblings !== undefined || outcomes !== undefined)
       Object.defineProperties(this, { raw: hidden(raw), siblings: hidden(siblings), outcomes: hidden(outcomes) });
     if (cause === undefined) return;
-    // `console.log` prints a `cause` unless it is a getter, and the issues of a schema may contain the value.
+    // Define a schema's issues as a getter, so that `console.log` does not print them: they may contain the stored value.
     Object.defineProperty(
       this,
       'cause',
@@ -183,7 +183,7 @@ export function atCaller<Thrown>(error: Thrown, outcome?: 'rejected'): Thrown | 
 /** Returns a copy of {@link shedError} without a stack trace, which would cost more than the rest of the refusal. */
 function withoutStack(outcome: 'rejected' | undefined): KvError {
   const limit: unknown = Reflect.get(Error, 'stackTraceLimit');
-  // Unlike an assignment, this does not throw where `Error` is frozen.
+  // Use `Reflect.set`, because an assignment would throw if `Error` is frozen.
   Reflect.set(Error, 'stackTraceLimit', 0);
   const error = new KvError('BUSY', shedError.message, { outcome });
   Reflect.set(Error, 'stackTraceLimit', limit);

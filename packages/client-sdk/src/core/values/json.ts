@@ -23,7 +23,8 @@ export function toJson(value: unknown, { bigint = false }: JsonOptions): string 
   } catch (thrown) {
     cause = thrown;
   }
-  // A RangeError means that the value is too deep or too long for this runtime. A search for a flaw might never end.
+  // Skip the search after a RangeError. It means that the value is too deep or too long for this runtime. A search for a flaw might never
+  // end.
   const flaw = cause instanceof RangeError ? undefined : jsonFlaw(value, { bigint, cyclic: text === undefined });
   const isNegativeZero = flaw?.what === '-0';
   if (text !== undefined && (flaw === undefined || (isNegativeZero && bigint))) return text;
@@ -52,7 +53,8 @@ export function parseJson(text: string, { bigint = false }: JsonOptions): unknow
 }
 
 /**
- * Walks the value, which is much quicker than searching the text. It keeps its own stack, because `JSON.parse` reads values of any depth.
+ * True if the value contains a number beyond the safe integers. Walking the value is much quicker than searching the text. It uses an
+ * explicit stack, because `JSON.parse` returns values of any depth.
  */
 function hasLargeNumber(value: unknown): boolean {
   const left = [[value]];
@@ -65,7 +67,7 @@ function hasLargeNumber(value: unknown): boolean {
   return false;
 }
 
-/** The parser quotes the text in its messages, so only the position is kept. */
+/** Keeps only the position from the parser's message, because the message quotes the stored text, which must not reach logs. */
 function malformedJson(error: unknown): SyntaxError {
   const position = / at position \d+(?= \(line|$)/.exec(messageOf(error))?.[0] ?? '';
   return new SyntaxError(`the JSON is malformed${position}`);

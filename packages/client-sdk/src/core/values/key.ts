@@ -26,7 +26,7 @@ export function ownKey(key: Key): Key {
   return isBytes(key) ? new Uint8Array(key) : key;
 }
 
-/** Checks the type, because a caller without TypeScript may pass anything. */
+/** Returns the bytes of a key. It checks the type, because a caller without TypeScript may pass anything. */
 function bytesOf(key: Key): Uint8Array {
   if (typeof key === 'string') return encodeText(key);
   if (isBytes(key)) return key;

@@ -41,7 +41,7 @@ export const optionNames: Readonly<
   driver: ['keyspace', 'prefix', 'ttl'],
 };
 
-/** A falsy value means no callback, as in `isVerbose && log`. */
+/** The options that take a function. A falsy value is allowed and means no callback, as in `isVerbose && log`. */
 const callbacks = new Set(['resolve', 'onCursor', 'onUnreadable', 'onStalled', ...optionNames.observer]);
 
 /** Option names from other stores, and the option that the user probably means. The first match that the call accepts is suggested. */
@@ -118,7 +118,7 @@ export function wrongNumber(rule: string, given: unknown, code: KvErrorCode): Kv
   return typeof given === 'number' ? new KvError(code, `${rule}, got ${given}`) : wrongType(rule, given, code);
 }
 
-/** Messages give only the type, because a misplaced argument may be a value or a secret. */
+/** Returns the type of an argument for an error message. The argument itself is not shown, because it may be a stored value or a secret. */
 function kindOf(given: unknown): string {
   return given === null ? 'null' : typeof given;
 }

@@ -10,8 +10,8 @@ export interface CallOptions {
   /** Aborts the call. A write that was already sent may still be applied. */
   readonly signal?: AbortSignal | undefined;
   /**
-   * True lets fallbacks count in place of owners that are down; the receipt shows if they did. Default: the keyspace's
-   * setting. Strong keyspaces and those with siblings count only owners, and refuse `true`.
+   * If true, other servers (fallbacks) count towards the quorum in place of owners that are down; the receipt shows if they did. Default:
+   * the keyspace's setting. Strong keyspaces and those with siblings count only owners, and refuse `true`.
    */
   readonly sloppy?: boolean | undefined;
   /** How many replicas must answer, by name, such as `one` or `all`, in place of `r` or `w`. */
@@ -58,7 +58,7 @@ export interface SetOptions extends WriteOptions, Conditions, ExpiryOptions {
   readonly contentType?: string | undefined;
 }
 
-/** The limit of `setTimeout`. */
+/** The longest delay that `setTimeout` supports. A timer with a longer delay would fire at once. */
 const maxTimeoutMs = 2 ** 31 - 1;
 
 /** @throws KvError with this code */

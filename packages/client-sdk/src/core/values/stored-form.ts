@@ -15,8 +15,8 @@ const origin = Symbol('stored item');
 type Marked = { readonly [origin]?: () => unknown } | null | undefined;
 
 /**
- * Returns the argument for the function, with a mark on each list item that has hidden fields and no id of its own. It copies the
- * objects around such an item, because a schema may have frozen them.
+ * Returns the argument for the function, with a mark on each list item that has no id, and has stored fields that the schema dropped. It
+ * copies the objects around such an item, because a schema may have frozen them.
  */
 export function withMarks(argument: unknown, all: readonly Reading[]): unknown {
   const readings = all.filter(hidesFields);
@@ -79,8 +79,8 @@ function storedItemsOf(next: readonly unknown[], items: readonly Reading[]): unk
     !hasOtherId(old[1], item) && names.some((name) => isEqual(fieldOf(old[1], name), fieldOf(item, name)));
   const plain = new Set(items.filter((old) => !hidesFields(old)));
   const [hasMarks, hasPlain] = [next.some((item) => (item as Marked)?.[origin]), plain.size > 0];
-  // Each sign is a test that matches a new item with an old item, the most reliable first. The last two are guesses, which only choose the
-  // stored form of equal fields. A test that cannot match is left out, because it would compare all pairs of items.
+  // `signs` are tests that match a new item with an old item, the most reliable first. The last two are guesses, so they apply only to old
+  // items without dropped fields. A test that cannot match is left out, because it would needlessly compare all pairs of items.
   const signs: (false | ((old: Reading, item: unknown, index: number) => boolean))[] = [
     hasMarks && ((old, item) => isCopy(old, item) && isSame(old, item)),
     hasPlain && ((old, item) => plain.has(old) && isSame(old, item)),
@@ -149,7 +149,7 @@ export function alteredPath(wanted: Reading, readBack: unknown, before: readonly
   const [, next] = wanted;
   const isInput = typeof next !== typeof readBack;
   if (isInput || isEqual(next, readBack) || before.some((old) => isEqual(old, wanted))) return undefined;
-  // A schema builds a `Set` from a list, and a class instance from a plain object.
+  // Compare by content, because a schema may turn a list into a `Set`, or a plain object into a class instance.
   const content =
     typeof readBack === 'object' && readBack !== null && !isFields(readBack) ? contentOf(readBack) : readBack;
   const isList = Array.isArray(next) && Array.isArray(content) && next.length === content.length;

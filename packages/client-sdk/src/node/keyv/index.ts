@@ -174,7 +174,8 @@ export class KeyvKv extends EventEmitter {
     const caller = this.#usersOf5.isShared ? this.#usersOf5.takeClearing() : { namespace: this.#namespace };
     if (caller === undefined) throw this.#refusal('clear()');
     const prefix = this.#prefixOf(caller.namespace);
-    // An earlier `set` may still be on its way through the hooks and the serializer of Keyv.
+    // Wait one turn of the event loop, because an earlier `set` may still be passing through Keyv's hooks and serializer, and must be
+    // cleared too.
     await setImmediate();
     await this.#order.settled();
     const keys = this.#keysOf(prefix);
@@ -260,7 +261,7 @@ export class KeyvKv extends EventEmitter {
     this.#warn('KV_SHARED_KEYV_STORE', message);
   }
 
-  /** Each refusal also warns once, because Keyv 5 by default hides the errors of its store. */
+  /** Emits each warning once. Refusals warn as well as throw, because Keyv 5 by default swallows the errors of its store. */
   #warn(code: string, message: string): void {
     if (!this.#warned.has(code)) process.emitWarning(message, { code });
     this.#warned.add(code);

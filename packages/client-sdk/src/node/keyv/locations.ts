@@ -2,7 +2,7 @@
 import type { Found, KeyLocation } from '../adapter-keys.ts';
 import { hasExactKey, isMarked } from '../adapter-marks.ts';
 
-/** The prefix of the notes that hide values which release 0.2.0 stored without a namespace. */
+/** The key prefix of the marker entries (notes) that make the store ignore values which release 0.2.0 stored without a namespace. */
 export const notePrefix = 'kv-cleared/';
 
 /** Returns the location of a key for Keyv 6 with a namespace. Release 0.2.0 stored such keys with two colons. */
@@ -16,7 +16,7 @@ export function locationIn6(prefix: string, key: string): KeyLocation {
  */
 export function bareLocation(prefix: string, key: string, isCleared: () => Promise<boolean>): KeyLocation {
   const mayBeOwn = async (entry: Found): Promise<boolean> => mayBeUnmarkedKeyv(entry) && !(await isCleared());
-  // A key with a `:` may belong to another namespace.
+  // Never claim a key that contains `:`, because it may belong to another namespace and must not be deleted.
   const isOwn = (entry: Found): boolean => !key.includes(':') && isOfDefaultSerializer(entry);
   return { key: prefix + key, isExact: true, former: { key, mayBeOwn, isOwn, note: notePrefix + prefix + key } };
 }

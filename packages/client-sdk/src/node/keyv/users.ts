@@ -9,7 +9,7 @@ type Listener = (...values: unknown[]) => void;
 
 export interface User {
   namespace: string | undefined;
-  /** The listener through which this Keyv takes over the errors of the store. */
+  /** The listener with which this Keyv re-emits the errors of the store. */
   readonly listener: Listener;
   isWatched: boolean;
 }
@@ -80,7 +80,10 @@ export class Users {
   }
 }
 
-/** True for the error listener of a Keyv. The listeners of the application must never be called without an error. */
+/**
+ * True for the error listener of a Keyv. It inspects the source text, because calling a listener to find out could run the application's
+ * own error handler.
+ */
 function forwardsErrors(listener: Listener): boolean {
   return /\.emit\(\s*["'`]error/.test(Function.prototype.toString.call(listener));
 }
