@@ -40,7 +40,7 @@ describe('close()', () => {
     ] as const;
     for (const answer of answers) expect(answer).toBeInstanceOf(Promise);
     const closing = engine.close();
-    // The lookups have several reads to make, one after the other.
+    // Each lookup needs several disk reads in a row, so close() must keep waiting after the first read ends.
     for (let step = 0; step < 2; step++) {
       expect(await isSettled(closing)).toBe(false);
       expect(reads.closedUnderRead).toEqual([]);

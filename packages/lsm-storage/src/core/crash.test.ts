@@ -36,7 +36,7 @@ function withCombinedCalls(fileSystem: FileSystem, { syncs }: { syncs: boolean }
 
 /** A soak run crashes at every call and tries more subsets of the unsynced writes. A normal run samples the calls. */
 const thorough = soak.on ? { every: 1, subsets: soak.times(2) / 5 } : { every: 73, subsets: 4 };
-/** More unsynced data gives more disk images for each call, so these plans sample fewer calls. */
+/** Plans with more unsynced data crash at fewer calls, because each of their crashes produces more disk images to check. */
 const sparser = soak.on ? thorough : { every: 149, subsets: 4 };
 const sparsest = soak.on ? thorough : { every: 131, subsets: 2 };
 /** Groups that span several pages. The last page is rewritten whenever the length of the file changes. */
@@ -80,7 +80,7 @@ describe('power loss at every call', { timeout: soak.timeout }, () => {
     },
   );
 
-  it('leaves whole groups while merges reveal and collect overwritten values', async () => {
+  it('recovers whole groups of writes while compactions remove overwritten values', async () => {
     const reasons: string[] = [];
     const { violations } = await new CrashEnumeration({
       seed: 6,
@@ -109,13 +109,13 @@ describe('power loss at every call', { timeout: soak.timeout }, () => {
   });
 
   // These tests check the crash enumeration itself: it must detect each planted fault.
-  it('detects that data left in the page cache by a failed sync is not rewritten', async () => {
+  it('detects a planted bug: data that a failed sync left in the page cache is not rewritten', async () => {
     const plan = { seed: 4, operations: 60, failedSyncs: 17, every: 9, subsets: 1, ...large, wrap: withoutRewriting };
     const { violations } = await new CrashEnumeration(plan).run();
     expect(violations.length).toBeGreaterThan(0);
   });
 
-  it('detects a tryWriteAndSync that does not sync', async () => {
+  it('detects a planted bug: tryWriteAndSync does not sync', async () => {
     const wrap = (fileSystem: FileSystem): FileSystem => withCombinedCalls(fileSystem, { syncs: false });
     const { violations } = await new CrashEnumeration({ seed: 7, operations: 40, every: 3, subsets: 1, wrap }).run();
     expect(violations.length).toBeGreaterThan(0);
@@ -130,7 +130,7 @@ describe('power loss at every call', { timeout: soak.timeout }, () => {
     ['value files', (path) => path.endsWith('.values')],
     ['the manifest', (path) => path.startsWith('manifest')],
     ['the directory', (path) => path === 'directory'],
-  ])('detects skipped syncs of %s', async (_, skips, durability = 'group') => {
+  ])('detects a planted bug: the syncs of %s are skipped', async (_, skips, durability = 'group') => {
     const wrap = (fileSystem: FileSystem): FileSystem => withoutSync(fileSystem, skips);
     const enumeration = new CrashEnumeration({
       seed: 2,

@@ -144,7 +144,7 @@ async function harmFile(store: Store, path: string, times: number, moments: read
 
 describe('damage', { timeout: soak.timeout }, () => {
   it.each(['.run', '.values', '.log', 'manifest.db'])(
-    'to a %s file causes a typed error or no wrong value',
+    'to a %s file causes either a typed error or correct reads, never a wrong value',
     { tags: 'thorough' },
     async (suffix) => {
       const store = await makeStore(true);
@@ -165,7 +165,9 @@ describe('damage', { timeout: soak.timeout }, () => {
     },
   );
 
-  it('to the log of a crashed store causes a typed error, or counts as a torn tail', { tags: 'thorough' }, async () => {
+  it('to the log of a crashed store causes a typed error, or is treated as a write that the crash interrupted', {
+    tags: 'thorough',
+  }, async () => {
     const store = await makeStore(false);
     const paths = (await store.disk.list('')).filter((name) => name.endsWith('.log'));
     for (const path of paths) {

@@ -97,7 +97,7 @@ describe('in a store with many files', { tags: 'thorough' }, () => {
     expect(engine.stats()).toMatchObject({ flushes: 1, valueFiles: FILES + 1 });
   });
 
-  it('a flush above a range tombstone also touches only a logarithmic number of files', async () => {
+  it('a flush into a store that has a range tombstone also touches only a logarithmic number of files', async () => {
     await engine.deleteRange(keyAt(0), keyAt(5));
     await flushNew(0);
     engine.stats();

@@ -13,14 +13,14 @@ async function writeInSessions(disk: CrashableFileSystem, sessions: number, over
 }
 
 describe('the number of log segments', () => {
-  it('stays bounded if each opening writes one key', async () => {
+  it('stays bounded if the store is reopened many times to write one key', async () => {
     const disk = new CrashableFileSystem();
     await writeInSessions(disk, 2 * MAX_SEGMENTS + 5);
     expect((await filesOf(disk, '.log')).length).toBeLessThanOrEqual(MAX_SEGMENTS);
     expect(contentsOf(await openOn(disk)).size).toBe(2 * MAX_SEGMENTS + 5);
   });
 
-  it('grows while the disk has no room for a flush, and falls at the next opening that has room', async () => {
+  it('grows while the disk has no room for a flush, and falls when the store is next opened with enough room', async () => {
     const disk = new CrashableFileSystem();
     await writeInSessions(disk, MAX_SEGMENTS + 3, { freeBytes: () => 1000 });
     expect(await filesOf(disk, '.log')).toHaveLength(MAX_SEGMENTS + 3);

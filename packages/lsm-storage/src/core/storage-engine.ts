@@ -340,8 +340,8 @@ export class StorageEngine extends StoreReads {
   }
 
   /**
-   * Counts the caller's own memory towards the budget: the cache shrinks by as much, but at most by half. Each call replaces the previous
-   * amount.
+   * Shrinks the cache by `bytes`, but at most by half, so that the caller can use that memory within the same budget.
+   * Each call replaces the previous amount.
    */
   setMemoryAside(bytes: number): void {
     const aside = checkedNumber('bytes', bytes ?? 0);
@@ -385,7 +385,7 @@ export class StorageEngine extends StoreReads {
     return this.#store.current;
   }
 
-  /** Readers see only acknowledged writes. */
+  /** The newest sequence that reads may see. It excludes the writes that are in the memtable but not yet acknowledged. */
   protected override get upTo(): number {
     return this.#commits.acknowledged;
   }

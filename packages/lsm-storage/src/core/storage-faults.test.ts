@@ -26,7 +26,7 @@ const OPTIONS: StorageOptions = {
   garbageRatio: 0.3,
 };
 const WRITES = 70;
-/** The step between the disk calls at which a failure is injected. A soak run tries every call. */
+/** A failure is injected at every `STEP`-th disk call. A soak run tries every call. */
 const STEP = soak.on ? 1 : 17;
 
 type Contents = ReadonlyMap<string, string>;

@@ -260,49 +260,55 @@ describe('poisoning', () => {
   it.each([
     [1, undefined],
     [2, 'POISONED'],
-  ])('a flush poisons only if its run is unreadable twice (failed reads: %i, error: %s)', async (times, code) => {
-    const disk = new CrashableFileSystem();
-    const engine = await openOn(disk, SMALL);
-    await fill(engine, 'a', 3);
-    const written = contentsOf(engine);
-    let opened = 0;
-    failing(disk, ({ operation, path }) => operation === 'open' && path.endsWith('.run') && ++opened <= times);
-    expect(await codeOf(() => engine.flush())).toBe(code);
-    disk.observe(undefined);
-    expect(contentsOf(engine)).toEqual(written);
-    await engine.close();
-    expect((await disk.list('')).filter((name) => name.endsWith('.run'))).toHaveLength(2 - times);
-    const again = await openOn(disk, SMALL);
-    expect(contentsOf(again)).toEqual(written);
-    await again.close();
-  });
+  ])(
+    'a flush poisons the engine only if its run is unreadable twice (failed reads: %i, error: %s)',
+    async (times, code) => {
+      const disk = new CrashableFileSystem();
+      const engine = await openOn(disk, SMALL);
+      await fill(engine, 'a', 3);
+      const written = contentsOf(engine);
+      let opened = 0;
+      failing(disk, ({ operation, path }) => operation === 'open' && path.endsWith('.run') && ++opened <= times);
+      expect(await codeOf(() => engine.flush())).toBe(code);
+      disk.observe(undefined);
+      expect(contentsOf(engine)).toEqual(written);
+      await engine.close();
+      expect((await disk.list('')).filter((name) => name.endsWith('.run'))).toHaveLength(2 - times);
+      const again = await openOn(disk, SMALL);
+      expect(contentsOf(again)).toEqual(written);
+      await again.close();
+    },
+  );
 
   it.each([
     ['written', 'create'],
     ['read back', 'open'],
-  ])('a compaction whose run cannot be %s does not poison, and the next flush retries it', async (_, picked) => {
-    const disk = new CrashableFileSystem();
-    const engine = await openOn(disk, { ...SMALL, scaling: 0 });
-    await fill(engine, 'a', 3);
-    await engine.flush();
-    const created: string[] = [];
-    failing(disk, ({ operation, path }) => {
-      if (operation === 'create' && path.endsWith('.run')) created.push(path);
-      return operation === picked && path === created[1];
-    });
-    await fill(engine, 'b', 3);
-    await engine.flush();
-    await turns();
-    expect(engine.stats()).toMatchObject({ state: 'open', runs: 2, compactionFailure: { code: 'IO_ERROR' } });
-    expect(await disk.list('')).not.toContain(created[1]);
-    disk.observe(undefined);
-    await fill(engine, 'c', 3);
-    await engine.flush();
-    await turns();
-    expect(engine.stats()).toMatchObject({ runs: 1, compactionFailure: undefined });
-    expect(contentsOf(engine).size).toBe(9);
-    await engine.close();
-  });
+  ])(
+    'a compaction whose run cannot be %s does not poison the engine, and the next flush retries it',
+    async (_, picked) => {
+      const disk = new CrashableFileSystem();
+      const engine = await openOn(disk, { ...SMALL, scaling: 0 });
+      await fill(engine, 'a', 3);
+      await engine.flush();
+      const created: string[] = [];
+      failing(disk, ({ operation, path }) => {
+        if (operation === 'create' && path.endsWith('.run')) created.push(path);
+        return operation === picked && path === created[1];
+      });
+      await fill(engine, 'b', 3);
+      await engine.flush();
+      await turns();
+      expect(engine.stats()).toMatchObject({ state: 'open', runs: 2, compactionFailure: { code: 'IO_ERROR' } });
+      expect(await disk.list('')).not.toContain(created[1]);
+      disk.observe(undefined);
+      await fill(engine, 'c', 3);
+      await engine.flush();
+      await turns();
+      expect(engine.stats()).toMatchObject({ runs: 1, compactionFailure: undefined });
+      expect(contentsOf(engine).size).toBe(9);
+      await engine.close();
+    },
+  );
 });
 
 describe('durability', () => {

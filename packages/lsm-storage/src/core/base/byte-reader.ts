@@ -68,7 +68,7 @@ export class ByteReader {
     return this.#malformed('a variable-length number is not terminated');
   }
 
-  /** A view of the next bytes. */
+  /** Consumes the next `length` bytes, and returns them as a view, without copying. */
   bytes(length: number): Uint8Array {
     const start = this.#advance(length);
     return this.#bytes.subarray(start, start + length);

@@ -35,13 +35,13 @@ export class ByteWriter {
     this.#length += 4;
   }
 
-  /** An integer from 0 to 2^53 - 1, in 8 bytes. */
+  /** Appends an integer from 0 to 2^53 - 1 in 8 bytes. */
   u64(value: number): void {
     this.u32(value % 2 ** 32);
     this.u32(Math.floor(value / 2 ** 32));
   }
 
-  /** An integer from 0 to 2^53 - 1, in 1 to 8 bytes. */
+  /** Appends an integer from 0 to 2^53 - 1 in 1 to 8 bytes. */
   varint(value: number): void {
     this.#reserve(8);
     let rest = value;
@@ -64,7 +64,7 @@ export class ByteWriter {
     for (let i = start; i < bytes.length; i++) this.#bytes[this.#length++] = bytes[i] as number;
   }
 
-  /** An integer from 0 to 2^48 - 1, in 6 bytes. */
+  /** Appends an integer from 0 to 2^48 - 1 in 6 bytes. */
   u48(value: number): void {
     this.u32(value % 2 ** 32);
     this.u8(Math.floor(value / 2 ** 32));

@@ -48,7 +48,7 @@ export function accelerateAllocation(implementation: Allocate): void {
   allocate = implementation;
 }
 
-/** Allocates memory for a reader to keep, with the allocator of `accelerateAllocation`. The caller must fill it. */
+/** Allocates memory for a result that the application may keep. The memory may be uninitialised, so the caller must fill all of it. */
 export function ownedBytes(length: number): Uint8Array {
   return allocate(length);
 }
@@ -56,7 +56,7 @@ export function ownedBytes(length: number): Uint8Array {
 /** Up to this length, a copy loop is faster than creating a view. */
 const FEW_BYTES = 128;
 
-/** Copies the bytes from `start` to `end` for a reader to keep. */
+/** Copies the bytes from `start` to `end` into new memory, which the application may keep. */
 export function ownedCopy(bytes: Uint8Array, start = 0, end: number = bytes.length): Uint8Array {
   const length = end - start;
   const copy = allocate(length);

@@ -47,7 +47,10 @@ export function checkedNumber(name: string, given: unknown): number {
   return number;
 }
 
-/** Refuses null, and a key passed in place of the options. An index passed by `map`, or `false` from `&&`, counts as no options. */
+/**
+ * Refuses null, and a key passed in place of the options. Other values are accepted, because `keys.map(get)` passes an
+ * index here, and `condition && options` may pass `false`.
+ */
 export function checkOptions(given: unknown): void {
   const isKey = (typeof given === 'string' && given !== '') || ArrayBuffer.isView(given);
   if (given === null || isKey) throw wrongType('the options', 'an object', given);
@@ -72,7 +75,7 @@ export function isName(name: string): boolean {
 
 /** Throws `INVALID_ARGUMENT` unless {@link isName}. */
 export function checkName(what: string, name: string): void {
-  // A number, such as a timestamp, is a valid name.
+  // Skip the string check for a number, so that a caller can use a timestamp as the name.
   if (!Number.isFinite(name) && typeof name !== 'bigint') checkType(`the name of a ${what}`, name, 'string');
   if (isName(name)) return;
   const needed = '1 to 100 letters, digits, ".", "_" or "-", and must not start with "." or "-"';

@@ -52,7 +52,7 @@ export class CorruptionError extends StorageError {
   /** A description of the damage. */
   readonly what: string;
 
-  /** `message` replaces the default text when the file itself is not damaged. */
+  /** Pass `message` if the default text, "FILE is corrupted at byte N", would mislead because the file itself is intact. */
   constructor(
     file: string,
     offset: number,

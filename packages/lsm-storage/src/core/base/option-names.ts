@@ -10,8 +10,8 @@ export class OptionNames<Options> {
   readonly #accepted: ReadonlySet<string>;
 
   /**
-   * @param of names the call in the refusal
-   * @param ignored further names that pass, although they have no effect
+   * @param of the name of the call, for error messages
+   * @param ignored further option names that are accepted, although they have no effect
    */
   constructor(of: string, names: Readonly<Record<keyof Options, true>>, ignored: readonly string[] = []) {
     this.#of = of;

@@ -4,7 +4,7 @@
 const MAX_KEPT_BYTES = 256;
 
 export class ReusedBytes {
-  /** Two arrays of each length. */
+  /** Holds two arrays of each length. `take` alternates between them, so that its previous result stays valid. */
   readonly #arrays: (Uint8Array | undefined)[] = [];
   #turn = 0;
 

@@ -30,7 +30,10 @@ export class Scratch {
 export const MAX_BLOCK_BYTES: number = 64 * 1024;
 const block = new Scratch();
 
-/** Returns a buffer that is valid until this thread reads another block, or `undefined` if the block is too long. */
+/**
+ * Returns the shared buffer for reading a block, which this thread's next block read overwrites. Returns `undefined` if
+ * `bytes` exceeds `MAX_BLOCK_BYTES`.
+ */
 export function blockScratch(bytes: number): Uint8Array | undefined {
   return bytes > MAX_BLOCK_BYTES ? undefined : block.of(bytes);
 }

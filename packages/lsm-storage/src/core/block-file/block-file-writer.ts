@@ -48,7 +48,7 @@ export class BlockFileWriter {
     return this.appendStored(kind, storedBytes(raw, this.#codec), raw.length);
   }
 
-  /** Appends a block that is already in its stored form. */
+  /** Appends a block whose bytes are already encoded for the disk, so they are not compressed again. */
   appendStored(kind: BlockKind, stored: StoredBytes, rawLength: number): BlockPointer {
     const position = this.position;
     this.#buffer.bytes(blockHeader(kind, stored, rawLength, this.#name.number, position));

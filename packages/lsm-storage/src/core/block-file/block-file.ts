@@ -14,7 +14,7 @@ export interface BlockFileName {
   readonly path: string;
   readonly kind: FileKind;
   readonly number: number;
-  /** The count of numbers in its footer. */
+  /** How many numeric fields the footer of this kind of file has, besides the file number and the position. */
   readonly footerNumbers: number;
 }
 
@@ -26,7 +26,7 @@ export interface RecordedFile {
 
 /** The recorded facts and the footer of a file: enough to open the file without reading its header or footer. */
 export interface KnownFile extends RecordedFile {
-  /** The numbers in its footer. */
+  /** The numeric fields of the file's footer. */
   readonly footer: readonly number[];
 }
 

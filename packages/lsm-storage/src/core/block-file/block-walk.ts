@@ -14,7 +14,7 @@ import { BLOCK_HEADER_BYTES, type BlockKind, checkBlock, kindOf, storedLengthOf 
 export interface WalkedBlock {
   readonly kind: BlockKind;
   readonly pointer: BlockPointer;
-  /** The whole block, checked. */
+  /** The block including its header. Its checksum has been verified. */
   readonly block: Uint8Array;
 }
 

@@ -14,7 +14,7 @@ export class BlockWindow {
   /** The file range of the last read. */
   #start = 0;
   #end = 0;
-  /** The bytes of that range. Empty if it was a single block read without the window. */
+  /** The bytes from `#start` to `#end`. Empty if the last read fetched a single block and bypassed the window. */
   #held: Uint8Array = NO_BYTES;
   #memory: Uint8Array = NO_BYTES;
 
@@ -48,7 +48,7 @@ export class BlockWindow {
   }
 }
 
-/** Bounds the memory of a scan, which may touch thousands of files. */
+/** The most read-ahead windows that one scan keeps. A scan may touch thousands of files, so its memory needs this bound. */
 const MAX_WINDOWS = 128;
 
 /** The windows of one scan, by file number. */

@@ -117,7 +117,7 @@ export function beginPlainValue(block: Uint8Array, rawLength: number): void {
   block.set(header);
 }
 
-/** The stored form of a checked block. `bytes` defaults to a view of everything after the header. */
+/** Returns the possibly compressed contents of a verified block, with their codec. `bytes` defaults to everything after the header. */
 export function storedBytesOf(
   block: Uint8Array,
   bytes: Uint8Array = viewOf(block, BLOCK_HEADER_BYTES, block.length),
@@ -139,7 +139,7 @@ export function openBlockInto(raw: Uint8Array, stored: StoredBytes, codec: Codec
   else decompress(stored, raw, codec, place);
 }
 
-/** The raw bytes of a checked value, in memory for a reader to keep. */
+/** Decompresses or copies a verified value into new memory, which the application may keep. */
 export function openValue(stored: StoredBytes, rawLength: number, codec: Codec, place: Place): Uint8Array {
   if (stored.codec === 0) return ownedCopy(withLength(stored.bytes, rawLength, place));
   return decompress(stored, ownedBytes(rawLength), codec, place);

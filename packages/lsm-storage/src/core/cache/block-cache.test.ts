@@ -193,7 +193,7 @@ describe('block cache', () => {
     expect(blocks.get(1, noted)).toBe('again');
   });
 
-  it('keeps an item that returns soon after its eviction', () => {
+  it('keeps an item that is inserted again soon after its eviction', () => {
     const cache = new BlockCache(room(80));
     const blocks = cache.space<string>();
     const passBy = (from: number): void => {

@@ -41,7 +41,10 @@ export class BlockCache {
     this.#policy.setAside(bytes);
   }
 
-  /** Creates a space. All spaces share the capacity. `dropped` is called for each item that leaves. */
+  /**
+   * Creates a separate key space, usually for one file. All spaces share the capacity. `dropped` is called for each
+   * item that is evicted or removed.
+   */
   space<T>(dropped?: (item: T) => void): CacheSpace<T> {
     return new CacheSpace<T>(this.#spaces++, this.#policy, this.#counts, dropped);
   }
@@ -116,7 +119,7 @@ export class CacheSpace<T> {
     return slot.item;
   }
 
-  /** Like `get`, for readers that keep notes of frequent lookups. `notes[note]` is the note of this item. */
+  /** Like `get`, but uses and updates the {@link Note} in `notes[note]`, which usually saves the map lookup. */
   getNoted(at: number, notes: Note[], note: number): T | undefined {
     const noted = notes[note];
     if (typeof noted === 'number') {
@@ -139,7 +142,7 @@ export class CacheSpace<T> {
     return slot !== undefined;
   }
 
-  /** Returns the slot of an item, for use as a note. */
+  /** Returns the slot of a cached item. A reader can pass the slot to `get` later, to skip the map lookup. */
   slotAt(at: number): Slot | undefined {
     return this.#slots.get(at);
   }
@@ -158,12 +161,12 @@ export class CacheSpace<T> {
     return this.#policy.admits(cost) && this.#policy.wants(this.#home, at, cost);
   }
 
-  /** Like `wants`, for an item that `getNoted` missed. Its note says when it was last missed. */
+  /** Like `wants`, for an item that `getNoted` missed. `notes[note]` holds the cache's miss count at the item's previous miss. */
   wantsNoted(at: number, bytes: number, notes: Note[], note: number): boolean {
     const noted = notes[note];
     const { misses } = this.#counts;
     notes[note] = misses;
-    // No miss count is noted, perhaps because the note was evicted with its index page, so fall back to `wants`.
+    // The time of the previous miss is unknown, perhaps because the note was evicted with its index page. So `wants` decides.
     if (typeof noted !== 'number') return this.wants(at, bytes);
     const cost = bytes + SLOT_BYTES;
     return this.#policy.admits(cost) && this.#policy.wantsAfter((misses - noted) * cost, this.#home, at, cost);

@@ -23,7 +23,7 @@ const PIECES_KEPT = 32;
 interface Spare {
   readonly size: number;
   readonly blocks: Uint8Array[];
-  /** The allocation count when this class was last used. */
+  /** The value of `#taken` at the last allocation from this size class. It identifies the least recently used class. */
   takenAt: number;
 }
 
@@ -81,7 +81,7 @@ export class BlockMemory {
     return this.#maxSpareBytes + this.#unusedBytes();
   }
 
-  /** Frees the least recently used size class, if it is older than this one. */
+  /** Drops the free blocks of the least recently used size class, unless no class with free blocks was used earlier than `spare`. */
   #freeOlderThan(spare: Spare): void {
     let oldest = spare;
     for (const other of this.#spares.values()) {

@@ -15,7 +15,10 @@ const MIN_WORDS = 1024;
 /** The low bits of a word hold the time step at which the item was added. The other bits come from the item's hash. */
 const TIME_BITS = 12;
 const LATEST = 2 ** TIME_BITS - 1;
-/** An entry of the ghost queue expires after this many steps: a quarter of the range of the time bits. */
+/**
+ * An entry expires after this many time steps. That is only a quarter of the range of the time bits, so an old entry
+ * rarely looks new after the time wraps around.
+ */
 const STEPS = 1024;
 
 export class GhostQueue {
@@ -43,7 +46,7 @@ export class GhostQueue {
   }
 }
 
-/** The hash bits of a word. Never 0, which marks an empty word. */
+/** Returns the part of a table word that identifies the item. The result is never 0, because 0 marks an empty word. */
 function wordOf(hash: number): number {
   return (Math.imul(hash, 0x9e3779b1) | (1 << TIME_BITS)) & ~LATEST;
 }

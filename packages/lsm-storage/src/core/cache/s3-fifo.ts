@@ -34,7 +34,7 @@ export class S3Fifo {
   readonly #small: SlotQueue = new SlotQueue();
   readonly #main: SlotQueue = new SlotQueue();
   readonly #ghosts: GhostQueue;
-  /** Free slots. */
+  /** Unused slot objects, kept so that an insertion need not allocate one. */
   readonly #slots: Slot[] = [];
   /**
    * True if the last insertion evicted other items, so the cache counts as full even if a few bytes are left. Most items turn out slightly
@@ -72,7 +72,7 @@ export class S3Fifo {
     return this.#evictions;
   }
 
-  /** Rejects an item so large that it would evict most others. */
+  /** Returns false for an item larger than the small queue, because caching it would evict too many other items. */
   admits(bytes: number): boolean {
     return bytes <= this.#smallShare;
   }

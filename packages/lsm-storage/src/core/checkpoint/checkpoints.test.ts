@@ -8,7 +8,7 @@ import { StorageError } from '../base/errors.ts';
 import type { StorageEngine } from '../storage-engine.ts';
 import { subdirectory } from './subdirectory.ts';
 
-/** The step between the disk calls at which a failure is injected. */
+/** A failure is injected at every `EVERY`-th disk call. A soak run tries every call. */
 const EVERY = soak.on ? 1 : 3;
 
 /** Opens a checkpoint as a store of its own. */
@@ -115,7 +115,7 @@ describe('checkpoint', { timeout: soak.timeout }, () => {
     await copy.close();
   });
 
-  it('contains no write made after its contents were fixed', async () => {
+  it('contains no write made after the point in time that it captures', async () => {
     const { disk, engine, contents } = await filledStore();
     const before = new Map(contents);
     let writing: Promise<unknown> | undefined;
@@ -131,7 +131,7 @@ describe('checkpoint', { timeout: soak.timeout }, () => {
     await copy.close();
   });
 
-  it('fixes its contents without waiting for the disk, and leaves out later writes that are flushed meanwhile', async () => {
+  it('chooses its point in time without waiting for the disk, and leaves out later writes that are flushed meanwhile', async () => {
     const { disk, engine: closed, contents } = await filledStore();
     await closed.close();
     let resume = (): void => undefined;
@@ -240,7 +240,7 @@ describe('checkpoint', { timeout: soak.timeout }, () => {
         const again = await openOn(found, FILLED_OPTIONS);
         expect(contentsOf(again)).toEqual(contents);
         const code = await codeOf(() => again.checkpoint('first'));
-        // The rename that commits the checkpoint may have reached the disk.
+        // The retry may find the checkpoint finished, because its committing rename may have reached the disk before the power loss.
         expect([undefined, 'ALREADY_EXISTS']).toContain(code);
         await again.close();
         const copy = await openCheckpoint(found, 'first');

@@ -73,7 +73,7 @@ export interface CheckpointsDependencies {
   readonly fileSystem: FileSystem;
   readonly manifest: Manifest;
   readonly store: Store;
-  /** Resolves when the writes that wait for a read are in the memtable. */
+  /** Resolves when the pending writes, which first have to read a stored version from disk, have entered the memtable. */
   readonly waitingWrites: () => Promise<unknown> | undefined;
   /** Flushes the writes that are in memtables now, and calls `work` before any later write is flushed. */
   readonly flushThen: <T>(work: () => Promise<T>) => Promise<T>;
@@ -139,7 +139,7 @@ export class Checkpoints {
     if (options.decided === undefined) await waitingWrites();
     this.#assertNotStopped();
     const opened = store.recordOpening();
-    // `create` awaits this promise after the flush, and reports its failure then.
+    // Prevent an unhandled rejection: `create` awaits this promise only after the flush, and reports its failure then.
     opened.catch(() => undefined);
     let hasBegun = false;
     const create = async (position: ManifestPosition): Promise<Begun> => {
@@ -153,7 +153,7 @@ export class Checkpoints {
       this.#assertNotStopped();
       return this.#begin(home, name, position);
     };
-    // The contents are fixed here, before anything waits for the disk or for a flush.
+    // `flushThen` switches the memtable at once, so writes made while the checkpoint waits for the disk or a flush are not included.
     const filled = flushThen(() => store.frozen(create)).then((begun) => this.#link(name, begun));
     try {
       try {

@@ -158,7 +158,7 @@ describe('kept log', () => {
     await engine.close();
   });
 
-  it('ends if its directory is removed from outside, and the store keeps working', async () => {
+  it('stops archiving if another program removes its directory, and the store keeps working', async () => {
     const disk = new CrashableFileSystem();
     const engine = await openOn(disk, { memtableBytes: 1024 });
     await engine.keptLog.begin('a');
@@ -277,7 +277,7 @@ describe('kept log', () => {
     await engine.close();
   });
 
-  it('ends before a point-in-time recovery sets segments aside, because their numbers are reused', async () => {
+  it('is deleted before a point-in-time recovery sets segments aside, because their numbers are reused', async () => {
     const disk = new CrashableFileSystem();
     const first = await openOn(disk);
     await first.keptLog.begin('a');

@@ -38,7 +38,7 @@ export async function* readLogFiles(
   codec: Codec,
   after: number,
 ): AsyncGenerator<BatchOperation[], void, undefined> {
-  /** No write is missing up to this sequence. */
+  /** The last sequence that was yielded, or `after`. The next frame must continue from here, or writes are missing. */
   let last = after;
   for (const segment of segmentNumbers(await fileSystem.list(''))) {
     const path = segmentFileName(segment);

@@ -31,7 +31,7 @@ export interface GroupCommitTarget {
   forget(lastSequence: number): void;
 }
 
-/** A group that takes no more entries. */
+/** A group that is complete and ready to be logged: no further write can join it. */
 export interface ClosedGroup extends LoggedGroup {
   readonly memtable: Memtable;
 }
@@ -95,7 +95,7 @@ export class GroupCommit {
     return this.#bytes;
   }
 
-  /** Set after a failure that cannot be retried. */
+  /** The `POISONED` error with which all writes are refused after a failure that cannot be retried. `undefined` before such a failure. */
   get poison(): StorageError | undefined {
     return this.#poison;
   }

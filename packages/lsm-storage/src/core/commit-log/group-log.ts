@@ -28,7 +28,7 @@ export class GroupLog {
   #nextSequence: number | undefined;
   /** The most recent append. */
   #appending: Promise<void> = Promise.resolve();
-  /** Set while the newest segment is being ended. Appends wait for it. */
+  /** The pending call of `endSegment`. Appends wait for it, so that no group is written to the segment that is being sealed. */
   #ending: Promise<void> | undefined;
 
   constructor(dependencies: GroupLogDependencies, options: ResolvedOptions) {

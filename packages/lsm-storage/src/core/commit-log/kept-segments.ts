@@ -119,14 +119,15 @@ export class KeptSegments {
   }
 
   /**
-   * Links a segment. A failure or the size limit ends the archive: the store must not stall, and a gap would be worse.
+   * Links a segment into an archive. A failure or the size limit deletes the whole archive, because the store must not
+   * stall and an archive must have no gap.
    */
   async #keep(kept: Map<string, Archive>, name: string, number: number): Promise<void> {
     const archive = kept.get(name);
     if (archive === undefined || number <= archive.newest) return;
     try {
       const path = `${pathOf(name)}/${segmentFileName(number)}`;
-      // A failed attempt may have left this file.
+      // Remove any file that an earlier, failed attempt left under this name, because the link would fail on it.
       await unlessMissing(this.#fileSystem.remove(path));
       await this.#fileSystem.link(segmentFileName(number), path);
       await this.#fileSystem.syncDirectory(pathOf(name));
@@ -136,7 +137,7 @@ export class KeptSegments {
         return;
       }
     } catch (error) {
-      // Out of file descriptors: the segment stays in the log and is linked later.
+      // If file descriptors ran out, rethrow and keep the archive: the segment stays in the log and is linked later.
       if (isShortage(error) && !isDiskFull(error)) throw error;
     }
     await this.#end(kept, name);
@@ -145,7 +146,7 @@ export class KeptSegments {
   /** Ends an archive. If that fails, the archive may still look valid, so it keeps receiving segments until its marker file is gone. */
   async #end(kept: Map<string, Archive>, name: string): Promise<void> {
     if (!kept.has(name)) return;
-    // A directory that was removed from outside counts as ended.
+    // Missing files are ignored: if another program has deleted the directory, the archive is already gone.
     await unlessMissing(this.#fileSystem.remove(`${pathOf(name)}/${KEPT_FILE}`));
     await unlessMissing(this.#fileSystem.syncDirectory(pathOf(name)));
     kept.delete(name);
@@ -172,7 +173,8 @@ export class KeptSegments {
         continue;
       }
       const numbers = segmentNumbers(files);
-      // Later segments are linked again from the log. Without hard links, a crash may have left a partial copy.
+      // Count only the segments that are gone from the log. The others are linked again, because on a file system without hard links a
+      // crash may have left a partial copy.
       const lastGone = numbers.findLastIndex((number) => !inLog.has(segmentFileName(number)));
       const segments: Segment[] = [];
       for (const number of numbers.slice(0, lastGone + 1)) {

@@ -18,7 +18,7 @@ export interface SegmentOrigin {
 
 const UNSYNCED = 1;
 
-/** Decodes a header that has been checked. */
+/** Reads the sync mode and the writer's identity from a segment header. The caller must have verified the header. */
 export function originOf(header: Uint8Array): SegmentOrigin {
   const flags = flagsOf(header);
   return { syncsEachGroup: (flags & UNSYNCED) === 0, identity: flags >>> 1 };

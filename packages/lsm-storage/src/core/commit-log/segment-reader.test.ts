@@ -71,7 +71,7 @@ describe('segment reader', () => {
     const file = await disk.open(PATH, 'read');
     const reads = vi.spyOn(file, 'read');
     expect(await readSegment(file, SEGMENT, () => undefined)).toMatchObject({ kind: 'complete' });
-    // The first read is for the header of the file.
+    // The count includes one extra read, for the header of the file.
     expect(reads).toHaveBeenCalledTimes(4);
     await file.close();
   });
@@ -104,7 +104,7 @@ describe('segment reader', () => {
     }
   });
 
-  it('treats trailing zeros as preallocated space, and ends a torn tail before those zeros', async () => {
+  it('treats trailing zeros as preallocated space, and does not count those zeros as part of a torn write', async () => {
     const disk = new CrashableFileSystem();
     const logged = new LoggedMemtable(disk, SEGMENT, 1, false, 3 * 1024 * 1024);
     await logged.begin();

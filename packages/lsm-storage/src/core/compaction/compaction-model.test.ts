@@ -45,7 +45,7 @@ const FLUSHES = 4096;
 const round = (value: number): number => Math.round(value * 10) / 10;
 
 describe('the scaling parameter', () => {
-  it('trades rewrites for runs, from tiered to leveled (CEP-26)', () => {
+  it('gives fewer runs but more rewrites as it moves from tiered to leveled (CEP-26)', () => {
     const table = [8, 4, 2, 1, 0, -2, -4, -8].map((scaling) => {
       const { writeAmplification, maxRuns, meanRuns } = grow(scaling, FLUSHES, () => MIB);
       return [scaling, round(writeAmplification), maxRuns, round(meanRuns)];
@@ -115,7 +115,7 @@ function expectSettled(store: CompactedStore, threshold: number): void {
 }
 
 describe('compaction under a continuous workload', () => {
-  it('settles after every flush, within its bounds, and loses nothing', () => {
+  it('finishes after every flush, stays within its bounds, and loses no data', () => {
     const amplification: Record<number, readonly [runs: number, values: number]> = {};
     for (const scaling of [4, 2, 0, -2]) {
       const random = seededRandom(1);

@@ -21,7 +21,7 @@ export interface CompactionPlan {
   readonly reason: CompactionReason;
   /** True for idle work, which is rate-limited even if other compactions are not. */
   readonly unhurried?: boolean;
-  /** True for work that is pointless while a checkpoint or a reader keeps its inputs. See `pinnedUpTo`. */
+  /** True if the plan only frees space, and so is postponed while a checkpoint or a reader keeps its inputs on disk. See `pinnedUpTo`. */
   readonly optional?: boolean;
   /** The damaged part to remove from the single input. */
   readonly cut?: RunLoss;
@@ -30,7 +30,7 @@ export interface CompactionPlan {
    * outside them. By default, the merge uses the key bounds of the files.
    */
   readonly changed?: readonly KeyRange[];
-  /** The new window of the single fragment in `files`. Default: a rewrite keeps the window. */
+  /** The new key range that the single fragment in `files` is responsible for. By default, a rewritten fragment keeps its key range. */
   readonly window?: KeyRange;
 }
 
@@ -79,15 +79,15 @@ export interface CompactionTerms {
   readonly short?: boolean;
   /** The free space above the level at which writes are refused; negative below it. Used only if `short` is true. Default 0. */
   readonly spareBytes?: number;
-  /** Optional work leaves the files up to this number alone. Default 0. */
+  /** Optional plans skip the files up to this number: a checkpoint or a reader keeps them, so a rewrite would free nothing. Default 0. */
   readonly pinnedUpTo?: number;
   /** The size of a fragment. Default: runs are not divided. */
   readonly fragmentBytes?: number;
-  /** Limits the values that a plan relocates for one run file, to no less than twice its size. Default: no limit. */
+  /** The most value bytes that a plan may relocate for one run file, or twice the size of that file if that is more. Default: no limit. */
   readonly maxRelocatedPerFile?: number;
   /** The large run files that a rewrite would not make smaller. */
   readonly indivisible?: ReadonlySet<number>;
-  /** True if the store is idle or the disk is full, which lowers the thresholds. Default false. */
+  /** True if the store is idle or the disk is full. Smaller amounts of garbage then justify a compaction. Default false. */
   readonly idle?: boolean;
   /** True if the store is idle and gets almost no writes, or the disk is full. Default false. */
   readonly quiet?: boolean;
@@ -99,7 +99,7 @@ export interface CompactionTerms {
   readonly freeBytes?: number;
   /** Limits the bytes that one plan of idle work relocates, unless a single file has more. Default: no limit. */
   readonly maxIdleBytes?: number;
-  /** Limits the disk space that the compaction needs, after another one filled the disk. Default: no limit. */
+  /** The most disk space that the plan may need. It is set after a larger compaction has filled the disk. Default: no limit. */
   readonly maxBytes?: number;
 }
 
@@ -133,7 +133,7 @@ export function relocatedBytes(relocate: readonly number[], runs: readonly RunDe
   return runs.reduce((sum, run) => sum + bytesOf(run.references.filter(({ file }) => moving.has(file))), 0);
 }
 
-/** True if a rewrite of this run alone may drop something. */
+/** True if the run has tombstones or entries with a deadline, so that rewriting it without a merge may make it smaller. */
 export function mayShrink(run: RunDescription): boolean {
   return run.tombstones + run.ranges > 0 || run.earliestDeadline !== 0;
 }

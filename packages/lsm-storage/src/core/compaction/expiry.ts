@@ -10,7 +10,7 @@ import { type ByteSample, weightOf } from '../sorted-run/byte-sample.ts';
 import type { Run } from '../sorted-run/run.ts';
 import { MIN_RECLAIMED_BYTES } from './plan-reclaim.ts';
 
-/** A run is worth rewriting once this share has expired, of its own bytes or of those with its values. */
+/** A run is worth rewriting once this share of its bytes has expired, measured either with or without its values in value files. */
 const MIN_EXPIRED_SHARE = 1 / 4;
 /** The shortest wait before a check, so that entries that expire close together are removed together. */
 const MIN_WAIT_MS = 5000;
@@ -18,7 +18,7 @@ const MIN_WAIT_MS = 5000;
 export interface ExpiryTerms {
   /** Milliseconds since 1970. */
   readonly now: number;
-  /** The share of a run that the free space allows as garbage. */
+  /** The share of a run's bytes that may stay on disk after they expire. It is smaller when there is less free space. */
   readonly allowedShare: number;
   readonly reader: DiskReader;
   readonly cancelled: () => boolean;

@@ -86,7 +86,10 @@ export class Overwrites {
   }
 }
 
-/** Returns the newest runs, down to the last one that has enough values below it to be worth sampling. */
+/**
+ * Returns the runs whose older runs point to at least `MIN_HIDDEN_BYTES` of values. Other runs cannot overwrite enough
+ * to be worth sampling.
+ */
 function aboveValues(runs: readonly Run[]): readonly Run[] {
   let below = 0;
   const end = runs.findLastIndex((run) => (below += referencedBytes(run.description)) >= MIN_HIDDEN_BYTES);
@@ -131,7 +134,7 @@ async function weighOverwritten(
     for (const { key, runBytes, valueBytes } of sample ?? []) {
       if (cancelled()) break;
       if ((await run.find(key, hashKey(key), reader)) === undefined) continue;
-      // An overwritten entry is counted only once, for the oldest run that hides it.
+      // Skip an entry that a run in between already overwrites, or that a range tombstone deletes, so that no entry is counted twice.
       const between = older.slice(0, i);
       if ([run, ...between].some((each) => each.deletedByRange(key))) continue;
       if ((await sizeOfNewest(key, between, reader)) !== NOTHING) continue;

@@ -143,7 +143,7 @@ describe('compaction for hidden garbage', () => {
     expect(pick({ hiddenBytes: 250_000 })).toEqual({ inputs: [3, 2], relocate: [7], oldest: false, reason: 'garbage' });
   });
 
-  it('merges for less hidden garbage if the store is quiet', () => {
+  it('needs less hidden garbage to plan a merge if the store gets almost no writes', () => {
     expect(pick({ hiddenBytes: 150_000, idle: true })).toMatchObject({ inputs: [2] });
     expect(pick({ hiddenBytes: 150_000, idle: true, quiet: true })).toMatchObject({ inputs: [3, 2] });
   });
@@ -169,7 +169,7 @@ describe('compaction for garbage in large stores', () => {
     expect(relocated({ idle: true, freeBytes: 750 * MIB })).toBe(10);
   });
 
-  it('has the same limits in a busy store whose garbage exceeds garbageRatio', () => {
+  it('limits the size of a pass in the same way in a busy store whose garbage exceeds garbageRatio', () => {
     expect(relocated({ garbageRatio: 0.1 })).toBe(32);
     expect(relocated({ garbageRatio: 0.1, freeBytes: 750 * MIB })).toBe(10);
   });

@@ -31,7 +31,7 @@ import { tierShape, tiersOf } from './tiers.ts';
 
 /** A full compaction relocates the live values of a file with more than this share of garbage. */
 const WORTH_MOVING = 0.1;
-/** A relocation goes on while its remaining values fit into this share of the free space. */
+/** A running relocation is stopped once the values that it still has to copy need more than this share of the free space. */
 const MAX_REMAINING_SHARE = 2 / 3;
 
 /**
@@ -76,8 +76,8 @@ export function fitted(
 }
 
 /**
- * Removes one run from a plan. A tier merge drops the larger outer run. Other merges keep the newest, whose entries
- * must move down.
+ * Removes the newest or the oldest run from a plan. A tier merge leaves out the larger of the two. Other merges leave
+ * out the oldest, because their purpose is to merge the newest run's entries into older runs.
  */
 function withoutOneRun({ inputs, reason }: CompactionPlan, runs: readonly RunDescription[]): CompactionPlan {
   const start = runs.findIndex(({ number }) => number === inputs[0]);
@@ -86,7 +86,10 @@ function withoutOneRun({ inputs, reason }: CompactionPlan, runs: readonly RunDes
   return reason === 'tier' && outputBytes(older, runs) < outputBytes(newer, runs) ? older : newer;
 }
 
-/** False if writes have taken the disk space of a running relocation. A new plan then finishes fewer of its files. */
+/**
+ * Returns false if the rest of a running relocation no longer fits well into the free space. The caller then stops it,
+ * and plans one with fewer files.
+ */
 export function isWorthFinishing(plan: CompactionPlan, runs: readonly RunDescription[], freeBytes: number): boolean {
   if (plan.reason !== 'garbage' || plan.relocate.length < 2) return true;
   return relocatedBytes(plan.relocate, runs) <= MAX_REMAINING_SHARE * freeBytes;
@@ -122,7 +125,7 @@ export function planTier(runs: readonly RunDescription[], scaling: number): Comp
   return undefined;
 }
 
-/** A single run is rewritten only if it has entries to drop or values to relocate. */
+/** Plans to merge the runs from `start` to before `end`. A single run is rewritten only if it has entries to drop or values to relocate. */
 function planSpan(
   runs: readonly RunDescription[],
   start: number,

@@ -18,11 +18,14 @@ const MARGIN = 0.8;
 /** An idle store relocates the live values of a file with more than this share of garbage. */
 const WORTH_MOVING_IDLY = 0.2;
 
-/** Hidden garbage below this size is left to tier merges. */
+/** Fewer bytes of overwritten values than this do not justify a merge of their own: ordinary tier merges remove them later. */
 export const MIN_HIDDEN_BYTES: number = 64 * 1024;
-/** A quiet store merges its runs once this share of the value files is hidden garbage. */
+/**
+ * A store with almost no writes merges its runs once this share of the value files consists of overwritten values that
+ * runs still point to.
+ */
 const WORTH_REVEALING = 0.05;
-/** The merge of a quiet store may rewrite this many bytes of runs for each byte of hidden garbage that it reveals. */
+/** Such a merge is planned only if it rewrites at most this many bytes of runs for each byte of overwritten values. */
 const BYTES_PER_REVEALED = 8;
 
 /**
@@ -131,8 +134,8 @@ function planMove(runs: readonly RunDescription[], files: readonly FileGarbage[]
 }
 
 /**
- * Takes files from the front until their live bytes would exceed `bytes`. Skips files that would make the step of one run file too long.
- * Takes at least one file.
+ * Returns the first files whose live values fit into `bytes`, but at least one file. Skips a file if relocating it
+ * would exceed `maxRelocatedPerFile` for a run file.
  */
 export function upTo(
   bytes: number,

@@ -10,23 +10,32 @@ import type { RunDescription } from '../ports/manifest.ts';
 import { type CompactionPlan, type CompactionTerms, planOf, relocationOf, rewriteOf } from './compaction-plan.ts';
 import { passBytes, upTo } from './plan-garbage.ts';
 
-/** The share of the live data that may stay as garbage of range deletions, and as any garbage on a full disk. */
+/**
+ * The tolerated garbage, as a share of the live data: `AMPLE_SHARE` for range deletions while space is ample,
+ * `SHORT_SHARE` when it is short.
+ */
 const AMPLE_SHARE = 0.05;
 export const SHORT_SHARE = 0.01;
 /** There are three kinds of garbage: range-deleted, overwritten, and unreferenced in value files. Each gets an equal part of the share. */
 const KINDS = 3;
-/** A relocation rewrites many keys, so it reduces the garbage to this fraction of the limit. */
+/**
+ * A relocation is costly because it rewrites many keys. So it reduces the garbage to this fraction of the limit, which
+ * delays the next relocation.
+ */
 const MARGIN = 1 / 2;
 /** Overwrites keep creating garbage, so it is collected in smaller portions: the longer a file waits, the less live data must be copied. */
 const OVERWRITES_MARGIN = 3 / 4;
-/** A merge that rewrites fewer bytes than it reveals may begin at this share of the allowed garbage. */
+/**
+ * Runs are merged for their overwritten data once it exceeds both this share of the allowed garbage and the size of the
+ * runs, or exceeds the known garbage.
+ */
 const WORTH_REVEALING = 1 / 8;
-/** Smaller amounts of garbage are left to other compactions. */
+/** Less garbage than this does not justify a compaction of its own: other compactions remove it later. */
 export const MIN_RECLAIMED_BYTES: number = 256 * 1024;
 /** A file of this many times the fragment size is oversized: flushes and compaction steps never write one. */
 const OVERSIZED_FRAGMENTS = 4;
 
-/** `runs` must be newest first. */
+/** Returns the most urgent plan that frees disk space or splits an oversized file, if any. `runs` must be newest first. */
 export function planReclaim(
   runs: readonly RunOutline[],
   values: ValueUsage,
@@ -71,7 +80,8 @@ function planExcess(
   if (total <= allowed) return undefined;
   const reveals = overwritten > Math.min(garbage, Math.max(bytesOf(runs), WORTH_REVEALING * allowed));
   const merge = reveals ? planOverwritten(runs, terms) : undefined;
-  // If most garbage cannot be revealed, relocations would copy nearly full files again and again.
+  // Do not relocate if most of the garbage is overwritten data that only a merge can free: relocations would copy nearly full files again
+  // and again.
   if (merge !== undefined || garbage <= allowed / 2) return merge;
   return planRelocation(runs, values, Math.min(total - OVERWRITES_MARGIN * allowed, garbage - allowed / 4), terms);
 }
@@ -99,7 +109,7 @@ function planOverwritten(runs: readonly RunOutline[], terms: CompactionTerms): C
   return end > 1 && reachesMost ? planOf(runs, 0, end, 'garbage') : undefined;
 }
 
-/** Relocates the emptiest value files until they yield `wantedBytes`. */
+/** Plans to relocate the value files with the highest share of garbage, as many as are needed to free `wantedBytes`. */
 function planRelocation(
   runs: readonly RunOutline[],
   values: ValueUsage,
@@ -115,7 +125,7 @@ function planRelocation(
   let missing = wantedBytes;
   for (const file of values.emptiestFirst) {
     if (missing <= 0) break;
-    // A file that cannot be relocated yet counts too, so that files with less garbage are not copied in its place.
+    // Subtract the garbage even of a file that cannot be relocated yet. Otherwise files with less garbage would be copied in its place.
     missing -= file.garbage;
     if (file.file > pinnedUpTo && !blocked.has(file.file) && file.bytes - file.garbage <= space) emptiest.push(file);
   }
@@ -125,7 +135,7 @@ function planRelocation(
   return relocate.length === 0 ? undefined : relocationOf(runs, relocate);
 }
 
-/** Keeps the files that share a run with the first one, so that the other runs need no rewrite. */
+/** Selects the value files that the same run points to as the first file, so that fewer runs must be rewritten. */
 function ofOneRun(runs: readonly RunOutline[], files: readonly FileGarbage[]): FileGarbage[] {
   const run = runs.findLast(({ references }) => references.some(({ file }) => file === files[0]?.file));
   const referenced = new Set(run?.references.map(({ file }) => file));

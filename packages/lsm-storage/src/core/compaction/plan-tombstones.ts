@@ -8,12 +8,12 @@ import { referencedBytes } from '../manifest/run-outline.ts';
 import type { RunDescription } from '../ports/manifest.ts';
 import { type CompactionPlan, type CompactionTerms, planOf } from './compaction-plan.ts';
 
-/** A merge may rewrite this many entries for each tombstone that it moves down. */
+/** A merge for tombstones is planned only if it rewrites at most this many entries for each tombstone. */
 const ENTRIES_PER_TOMBSTONE = 8;
 
-/** A merge may rewrite this many bytes for each byte that tombstones delete. */
+/** A merge for tombstones is planned only if it rewrites at most this many bytes for each byte that it frees. */
 const BYTES_PER_DELETED = 8;
-/** Smaller deletions are left to tier merges. */
+/** Deletions that free fewer bytes than this do not justify a merge of their own: ordinary tier merges handle them later. */
 const MIN_DELETED_BYTES = 64 * 1024;
 
 const DEADLINE_GRACE_MS = 24 * 60 * 60 * 1000;
@@ -84,8 +84,8 @@ function planMoveDown(runs: readonly RunDescription[]): CompactionPlan | undefin
 }
 
 /**
- * Merges runs once the tombstones of the newer ones pay for it, however many other entries they have. Tombstones count
- * by their number, or by the bytes that they free in value files.
+ * Plans a merge for tombstones that are scattered among many live entries. The merge must be justified by the number of
+ * tombstones, or by the bytes that they free in an older run and its values.
  */
 function planScattered(runs: readonly RunDescription[]): CompactionPlan | undefined {
   let start = runs.length;

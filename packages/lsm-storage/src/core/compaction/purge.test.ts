@@ -41,7 +41,7 @@ describe('disposed', () => {
     }
   });
 
-  it('turns an expired entry into a tombstone, and keeps its meta unless the version is released', () => {
+  it('turns an expired entry into a tombstone, and keeps its meta unless a purge rule covers its version', () => {
     const expired = entry({ meta: Uint8Array.of(9, 9, 9), deadline: NOW, value: POINTER });
     expect(disposed(expired, released)).toEqual({ ...expired, value: undefined });
     expect(disposed(entry({ deadline: NOW }), released)).toEqual(plainTombstone);
@@ -69,7 +69,7 @@ describe('disposed', () => {
     expect(disposed(held, { ...released, oldest: true })).toBe(held);
   });
 
-  it('never loses an unreleased version or a live value, and is idempotent', () => {
+  it('never drops a live value or a version that no purge rule covers, and is idempotent', () => {
     const bytes = (length: number): fc.Arbitrary<Uint8Array> => fc.uint8Array({ maxLength: length, max: 6 });
     const entries: fc.Arbitrary<VersionedEntry> = fc.record({
       key: fc.uint8Array({ minLength: 1, maxLength: 1, max: 30 }),

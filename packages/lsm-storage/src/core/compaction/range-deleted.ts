@@ -122,7 +122,8 @@ export function filesUnderRanges(runs: readonly Run[]): { file: SortedRun; range
   return runs
     .flatMap((run) => run.files)
     .flatMap((file) => {
-      // After an interrupted merge, a file may already include some of the runs above it.
+      // Select the newer runs by sequence, not by position: after an interrupted merge, a file may already contain the entries of some
+      // newer runs.
       const ranges = downTo[runs.findLastIndex((run) => run.description.firstSequence > file.description.lastSequence)];
       return ranges === undefined || ranges.length === 0 ? [] : [{ file, ranges }];
     });

@@ -49,7 +49,7 @@ function costsOf(bytes: number, shape: Shape): Costs {
 
   const expiry = costOf(() => store.expire(1 / 3));
   const overwrites = writeCostOf(store.liveBytes, 'existing');
-  // At the rate limit of idle work, a step of this size takes about two minutes.
+  // The bound keeps steps short: at the rate limit of idle work, a step of this size takes about two minutes.
   if (shape.valueBytes > 0) expect(store.maxStepBytes).toBeLessThan(4e9);
   const phases = { load, fill, fullDisk, refill, fullDiskCycle, drop, joinGiving, joinReceiving, expiry, overwrites };
   return { phases, keysPerFreedByte };

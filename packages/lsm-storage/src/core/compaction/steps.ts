@@ -22,13 +22,13 @@ import {
   relocatedBytes,
 } from './compaction-plan.ts';
 
-/** A window ends early when it has this many fragments for each newer run. */
+/** The key range of a step ends early once it contains this many fragments for each newer run, which bounds the size of the step. */
 const FRAGMENTS_PER_NEWER_RUN = 3;
 const SAMPLED_WINDOWS = 16;
 /** Keeps steps short: a plan relocates no more values than this for one run file. */
 export const MAX_RELOCATED_PER_FILE: number = 2 * 1024 * 1024 * 1024;
 
-/** Returns the work of rewriting a file, where 1 is enough for a step. */
+/** Returns the cost of rewriting a file, as a fraction of the work that one step should do. */
 type WorkOf = (file: RunDescription) => number;
 
 export interface Step {
@@ -37,7 +37,7 @@ export interface Step {
   /** The files that the output replaces. */
   readonly removed: readonly RunDescription[];
   readonly window: KeyRange;
-  /** The sequences of the output. */
+  /** The range of sequence numbers that the output files cover. */
   readonly firstSequence: number;
   readonly lastSequence: number;
   /** True if the output belongs to the oldest run. */
@@ -73,7 +73,7 @@ export function spaceNeeded(plan: CompactionPlan, runs: readonly RunOutline[], f
 
 /** The most that one step writes for the base, and for the files of newer runs that begin in its window. */
 export function maxStepBytes(newerRuns: number, fragmentBytes: number, largestFileBytes: number): number {
-  // The limits for the base and for the newer runs may each be exceeded by one file.
+  // A step takes whole files, so it may exceed its limit by one file of the oldest input and by one file of the newer runs.
   const base = fragmentBytes + largestFileBytes;
   return newerRuns === 0 ? base : base + newerRuns * FRAGMENTS_PER_NEWER_RUN * fragmentBytes + largestFileBytes;
 }
@@ -136,7 +136,7 @@ function windowFrom(
   return { from, to: earlierEnd(keyAfterWork(base, 1, workOf), endOfNewer) };
 }
 
-/** Returns the smallest key of the first file that has at least this much work before it. */
+/** Adds up the cost of the files in order, and returns the smallest key of the first file after the sum has reached `work`. */
 function keyAfterWork(files: readonly RunDescription[], work: number, workOf: WorkOf): Uint8Array | undefined {
   let before = 0;
   for (const file of files) {

@@ -4,7 +4,10 @@ import { bytesOf, largestFileBytesOf, type RunOutline } from '../manifest/run-ou
 import type { ValueUsage } from '../manifest/value-usage.ts';
 import { maxStepBytes } from './steps.ts';
 
-/** Beyond this count, fragments grow in size instead of number, because each fragment has its own references to the value files. */
+/**
+ * A large store gets larger fragments rather than more than this many, because each fragment stores its own list of
+ * references to value files.
+ */
 const FRAGMENTS_PER_STORE = 4096;
 /** The minimum working space, in fragments: enough to rewrite two adjacent fragments and the value file of one of them. */
 const MIN_FRAGMENTS = 4;
@@ -14,7 +17,10 @@ const MIN_FRAGMENTS = 4;
  */
 const RELOCATED_SHARE = 1 / 64;
 const RELOCATED_PER_RUN_BYTE = 2;
-/** One very large file of an earlier release must not make a store with plenty of space count as full. */
+/**
+ * Caps the working space at this share of the store. Otherwise one very large file of an earlier release would make a
+ * roomy disk count as full.
+ */
 const MAX_WORKING_SHARE = 1 / 16;
 /**
  * Space counts as short below this share of the store, plus `SHORT_BYTES` and `SHORT_MEMTABLES`. A node pauses data moves or writes only at
@@ -48,7 +54,8 @@ export function minWorkingBytesOf(store: StoreFiles, memtableBytes: number): num
 export function workingBytesOf(store: StoreFiles, memtableBytes: number): number {
   const { runs, values } = store;
   const largest = largestFileBytesOf(runs);
-  // A merge takes at least two runs. One file of the newer run may begin before the window.
+  // Reserve space for a step of the smallest merge, which has two runs, plus one file of the newer run that starts before the step's key
+  // range.
   const stepBytes = maxStepBytes(1, fragmentBytesOf(store, memtableBytes), largest) + largest;
   const forRuns = Math.min(bytesOf(runs), stepBytes);
   const forValues = Math.max(values.largestBytes, relocationBytesOf(store));

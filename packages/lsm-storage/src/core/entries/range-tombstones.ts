@@ -44,7 +44,10 @@ export class RangeTombstones {
     return this.#bytes;
   }
 
-  /** `to` is exclusive, or `undefined` for no end. Keeps both keys without copying. Sequences must not decrease. */
+  /**
+   * Adds a range tombstone. `to` is exclusive, or `undefined` for no end. Both keys are stored without a copy.
+   * `sequence` must not be lower than in earlier calls.
+   */
   add(from: Uint8Array, to: Uint8Array | undefined, sequence: number): void {
     if (to !== undefined && compareBytes(from, to) >= 0) return;
     const start = this.#cutAt(from);

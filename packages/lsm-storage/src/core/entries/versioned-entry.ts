@@ -61,7 +61,10 @@ export interface FoundEntry extends Omit<VersionedEntry, 'value'> {
   readonly value: VersionedEntry['value'] | BytesPart;
 }
 
-/** Copies an entry out of the cache, so that it survives other lookups. A promise already resolves to such a copy. */
+/**
+ * Copies an entry out of the cache's memory, which later lookups may overwrite. A promise is returned unchanged,
+ * because it already resolves to a copy.
+ */
 export function detached(entry: MaybePromise<FoundEntry | undefined>): MaybePromise<FoundEntry | undefined> {
   if (entry === undefined || entry instanceof Promise) return entry;
   const { key, meta, deadline, value } = entry;

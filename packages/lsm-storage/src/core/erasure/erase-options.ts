@@ -34,7 +34,7 @@ export interface ErasureProgress {
   /** An estimate of the finished share of the pass, from 0 to 1. It never falls. */
   readonly share: number;
   readonly bytesWritten: number;
-  /** The cut of this pass. It is `undefined` in the stage `log`. */
+  /** The point in the writes up to which this pass erases. It is `undefined` in the stage `log`, unless the caller passed a cut. */
   readonly cut: ErasureCut | undefined;
   readonly heldBy: readonly ErasureObstacle[];
 }
@@ -43,7 +43,7 @@ export interface ErasureReport {
   /** True if no obstacle is left. Only then are the deleted data gone from all files. */
   readonly complete: boolean;
   readonly heldBy: readonly ErasureObstacle[];
-  /** The cut of this pass, or `undefined` if the disk had no room to flush the log. */
+  /** The point in the writes up to which this pass erased, or `undefined` if the disk had no room to flush the log. */
   readonly cut: ErasureCut | undefined;
   /** The bytes of the new runs and value files. */
   readonly bytesWritten: number;
@@ -77,7 +77,10 @@ const NAMES = new OptionNames<EraseOptions>('an erasure', {
 
 const WAIT_MS = 10_000;
 
-/** `reached` is the newest cut that a pass over this store can have made. */
+/**
+ * Validates the options and fills in the defaults. `reached` is the store's flushed position: a `cut` beyond it cannot
+ * come from this store.
+ */
 export function resolveEraseOptions(options: EraseOptions, reached: ErasureCut): ResolvedEraseOptions {
   NAMES.check(options);
   const { pace = 'background', cut, except = [], signal, onProgress } = options;

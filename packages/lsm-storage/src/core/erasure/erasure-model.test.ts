@@ -64,7 +64,7 @@ async function runSeed(seed: number): Promise<void> {
     if (random() < 0.5) {
       await crashed.remove('manifest.db');
       await repairOn(crashed);
-      // The repair sets a half-written run aside.
+      // The repair keeps a half-written run as a `.lost` file. Remove such files, because they would keep erase() from completing.
       for (const name of await filesOf(crashed, '.lost')) await crashed.remove(name);
     }
     scene = await sceneOn(crashed, OPTIONS);

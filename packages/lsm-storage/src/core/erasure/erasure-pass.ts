@@ -30,7 +30,7 @@ export interface ErasureDependencies extends Pick<StoragePorts, 'fileSystem' | '
 
 /** The lowest rate limit of a background pass, for the sum of its reads and writes. A large store gets a higher limit. */
 const MIN_BYTES_PER_SECOND = 4 * 1024 * 1024;
-/** The time in which a background pass may read and write as many bytes as the store has. */
+/** A background pass gets a rate at which it could process the size of the whole store in this many seconds. */
 const SECONDS_PER_STORE = 12 * 60 * 60;
 /**
  * The pass may process this many bytes for each byte written to the store. No garbage is collected while a plan of the pass
@@ -159,7 +159,8 @@ export class ErasurePass {
         until: (work) => this.until(work),
         cancelled: () => this.options.signal?.aborted === true || this.#listenerFailure !== undefined,
         bytesPerSecond: () => this.#backgroundRate(),
-        // A step frees nothing while a checkpoint or a reader keeps its inputs.
+        // Check the free space again before each step, because a step frees nothing while a checkpoint or a reader keeps its inputs on
+        // disk.
         betweenSteps: () => this.#assertRoom(Math.min(neededBytes ?? 0, FRAGMENTS_PER_STEP * budget.fragmentBytes)),
         progressed: ({ stage, bytesWritten }) => {
           if (stage === 'ended') this.bytesWritten += bytesWritten;

@@ -36,7 +36,7 @@ describe('erase', () => {
     expect(contentsOf((await sceneOn(after)).engine)).toEqual(contents);
   });
 
-  it('removes a flushed log segment that no later write has replaced', async () => {
+  it('removes the newest log segment after its flush, even if no later write has started a new segment', async () => {
     const { disk, engine, erase } = await sceneOn(new CrashableFileSystem());
     await engine.put(bytes(keyOf(1)), bytes(valueOf(1)));
     await deleteKeys(engine, [1]);
@@ -204,7 +204,7 @@ describe('the pace of erase', () => {
 });
 
 describe('the obstacles of erase', () => {
-  it('names the files that a reader holds, and completes if the reader is released during the wait', async () => {
+  it('include the files that a reader holds, and erase completes if the reader is released during the wait', async () => {
     const { disk, clock, engine, erase } = await filledScene();
     const snapshot = engine.snapshot();
     await deleteKeys(engine, everyTenth);
@@ -218,27 +218,30 @@ describe('the obstacles of erase', () => {
     expect(await tracesOn(disk, contentsOf(engine))).toEqual([]);
   });
 
-  it.each(['.run', '.values', '.log'])('names a %s file whose removal fails, and removes it later', async (suffix) => {
-    let isRefusing = false;
-    const wrap = (inner: FileSystem): FileSystem =>
-      wrapFileSystem(inner, () => ({}), {
-        remove: (path) =>
-          isRefusing && path.endsWith(suffix)
-            ? Promise.reject(new StorageError('IO_ERROR', 'EPERM'))
-            : inner.remove(path),
-      });
-    const { disk, engine, erase } = await filledScene(300, {}, { wrapFileSystem: wrap });
-    await deleteKeys(engine, [3, 4]);
-    isRefusing = true;
-    const held = await erase();
-    expect(kindsOf(held)).toEqual(['not-removed']);
-    expect(held.heldBy[0]?.path).toContain(suffix);
-    isRefusing = false;
-    expect((await erase({ cut: held.cut })).complete).toBe(true);
-    expect(await tracesOn(disk, contentsOf(engine))).toEqual([]);
-  });
+  it.each(['.run', '.values', '.log'])(
+    'include a %s file whose removal fails, which erase removes later',
+    async (suffix) => {
+      let isRefusing = false;
+      const wrap = (inner: FileSystem): FileSystem =>
+        wrapFileSystem(inner, () => ({}), {
+          remove: (path) =>
+            isRefusing && path.endsWith(suffix)
+              ? Promise.reject(new StorageError('IO_ERROR', 'EPERM'))
+              : inner.remove(path),
+        });
+      const { disk, engine, erase } = await filledScene(300, {}, { wrapFileSystem: wrap });
+      await deleteKeys(engine, [3, 4]);
+      isRefusing = true;
+      const held = await erase();
+      expect(kindsOf(held)).toEqual(['not-removed']);
+      expect(held.heldBy[0]?.path).toContain(suffix);
+      isRefusing = false;
+      expect((await erase({ cut: held.cut })).complete).toBe(true);
+      expect(await tracesOn(disk, contentsOf(engine))).toEqual([]);
+    },
+  );
 
-  it('names checkpoints, kept logs and lost files, and removes none of them', async () => {
+  it('include checkpoints, kept logs and lost files, which erase does not remove', async () => {
     const { disk, engine, erase } = await filledScene(100);
     await engine.keptLog.begin('follower');
     await engine.checkpoint('nightly');
@@ -253,7 +256,7 @@ describe('the obstacles of erase', () => {
     for (const { path } of heldBy) expect(await disk.exists(path)).toBe(true);
   });
 
-  it('names a corrupted file', async () => {
+  it('include a corrupted file', async () => {
     const { disk, engine, erase } = await filledScene();
     const [file = ''] = await filesOf(disk, '.run');
     await corruptInPlace(disk, file, 100);
@@ -261,7 +264,7 @@ describe('the obstacles of erase', () => {
     expect(await erase()).toMatchObject({ complete: false, heldBy: [{ kind: 'corruption', path: file }] });
   });
 
-  it('reports no-room on a full disk, and needs only a fraction of the store size as free space', async () => {
+  it('include no-room on a full disk, but erase needs only a fraction of the store size as free space', async () => {
     let free = 10_000_000;
     const { disk, engine, erase } = await filledScene(2000, {}, { freeBytes: () => free });
     await deleteKeys(engine, [3, 900, 1800]);

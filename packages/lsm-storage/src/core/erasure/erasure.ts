@@ -26,7 +26,7 @@ export interface ErasureSteps {
 
 /** The kinds of obstacles that disappear without an operator's action. */
 const TEMPORARY: ReadonlySet<ErasureObstacle['kind']> = new Set(['reader', 'checkpoint', 'kept-log']);
-/** Most readers end within the first pause. */
+/** The first wait for readers to release old files. It is short because most readers finish quickly; later waits grow. */
 const FIRST_PAUSE_MS = 10;
 const SHARES = { log: 0.02, rewrites: 0.96 };
 
@@ -120,14 +120,17 @@ async function retireLog(pass: ErasurePass): Promise<void> {
   const { store, maintenance, logged } = pass.use;
   const { counts } = maintenance.flusher;
   await pass.until(logged());
-  // A flush that fills the disk would release the reserve, and end the kept logs.
+  // Check the free space first, because a flush that fills the disk would use up the reserve and delete the logs kept for backups.
   pass.assertFree(store.current.active.bytes);
   const before = counts.flushedBytes;
   await pass.until(maintenance.retireLog());
   pass.bytesWritten += counts.flushedBytes - before;
 }
 
-/** Notes the files that are live after the rewrites. The files of a running job must not count as replaced. */
+/**
+ * Returns a test for the files that the rewrites have replaced. It waits for running jobs, so that their new files are
+ * not mistaken for replaced ones.
+ */
 async function takeStock(pass: ErasurePass): Promise<IsReplaced> {
   const { store, maintenance } = pass.use;
   let [end, live] = [0, new Set<number>()];

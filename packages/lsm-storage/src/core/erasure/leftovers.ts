@@ -89,7 +89,7 @@ async function subdirectories(pass: ErasurePass, parent: string): Promise<[path:
     const names = await listDurably(pass, `${parent}/${name}`);
     if (names.length > 0) found.push([`${parent}/${name}`, names]);
   }
-  // A subdirectory may have been removed since the first listing.
+  // Sync the parent again, so that the removal of a subdirectory since the first listing is durable too.
   await listDurably(pass, parent);
   return found;
 }

@@ -87,7 +87,7 @@ async function changedRanges(inputs: readonly Run[], reader: DiskReader): Promis
       to: files[i + 1]?.description.smallestKey,
     };
     for (const run of newer) {
-      // An interrupted merge has already moved the entries of this window.
+      // Leave out the file's key range if an interrupted merge has already copied this run's entries into the file.
       const merged = description.lastSequence >= run.description.lastSequence ? [window] : [];
       for (const part of subtractRanges([range], merged)) if (await hasAnyIn(run, part, reader)) changed.push(part);
     }

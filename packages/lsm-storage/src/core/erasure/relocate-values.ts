@@ -14,7 +14,7 @@ const MAX_STORE_SHARE = 1 / 4;
 
 export async function relocateValues(pass: ErasurePass): Promise<void> {
   const { store } = pass.use;
-  // Garbage that appears from now on comes from writes after the cut.
+  // Choose the files only once: later garbage comes from writes after the cut, which this pass need not erase.
   const chosen = new Set(store.values.emptiestFirst.map(({ file }) => file));
   const remaining = (): FileGarbage[] => store.values.emptiestFirst.filter(({ file }) => chosen.has(file));
   const totalBytes = liveBytesOf(remaining());

@@ -24,7 +24,7 @@ function oldestFiles(store: Store): readonly SortedRun[] {
 
 async function disposeOfEntries(pass: ErasurePass): Promise<void> {
   const { store } = pass.use;
-  // A compaction that begins from now on drops the expired and purgeable entries itself.
+  // Files numbered from here on need no check, because the compaction that writes them drops expired and purgeable entries itself.
   const end = store.nextFileNumber;
   const examined = new Set<SortedRun>();
   for (;;) {
@@ -43,7 +43,7 @@ async function disposeOfEntries(pass: ErasurePass): Promise<void> {
 async function hasDisposable(pass: ErasurePass, file: SortedRun): Promise<boolean> {
   const { disposal } = pass;
   const { entries, tombstones, ranges, earliestDeadline } = file.description;
-  // A file without entries has only bounds, which the next step erases.
+  // Range tombstones justify a rewrite only if the file has entries too. `replaceDeletedBounds` removes the files without entries.
   if (ranges > 0) return entries > 0;
   if (tombstones === 0 && (earliestDeadline === 0 || earliestDeadline > disposal.now)) return false;
   for await (const block of entriesOf(pass, file)) {
@@ -83,7 +83,7 @@ interface Fragment {
   readonly file: SortedRun;
   /** The bounds of the file's window that are not keys of stored entries. */
   readonly deletedBounds: readonly string[];
-  /** A window whose bounds are stored keys. */
+  /** The key range to give the rewritten file. Its bounds are keys of stored entries, so they reveal no deleted key. */
   readonly window: KeyRange;
 }
 

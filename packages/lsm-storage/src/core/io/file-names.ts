@@ -6,7 +6,10 @@ export const MANIFEST_FILE = 'manifest.db';
 export const NEW_MANIFEST_FILE = 'manifest.db.new';
 /** Reserves disk space. The engine recognises this file by its name alone. */
 export const RESERVE_FILE = '0000000000.reserve';
-/** The reserve of earlier versions. A file or a directory of an application may have this name too. */
+/**
+ * The name that earlier versions gave the reserve file. An application may use this name too, so the name alone does
+ * not identify the reserve.
+ */
 export const EARLIER_RESERVE_FILE = 'reserve';
 /** An empty marker file that says that the value files hold much garbage of range deletions. */
 export const DROPPED_FILE = '0000000000.dropped';

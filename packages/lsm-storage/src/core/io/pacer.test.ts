@@ -45,7 +45,7 @@ describe('pacer', () => {
     for (const piece of [100, 1000, 5000, 100_000]) {
       const costMs = (piece * 1000) / RATE;
       for (const share of [0, 0.1, 0.5, 0.9, 1]) {
-        // The pause for the last pieces may still be deferred.
+        // The work may end slightly early, because the pacer defers short pauses and the last one may never happen.
         const took = await duration(new VirtualClock(), piece, costMs * share);
         expect(took).toBeGreaterThan(NOMINAL_MS - 10.001);
         expect(took).toBeLessThan(NOMINAL_MS + 0.001);

@@ -12,7 +12,7 @@ export type Pace = (bytes: number) => Promise<void>;
 /** Pauses shorter than this are deferred until they add up to it. */
 const MIN_PAUSE_MS = 10;
 
-/** Slow work earns at most this much credit, so that catching up causes no burst. */
+/** Work that ran below its rate may catch up by at most this many milliseconds, so that a slow period is not followed by a burst. */
 const MAX_CREDIT_MS = 100;
 
 /** `rate` is in bytes per second, or 0 for no limit. A jump of the clock costs or gains at most one pause. */

@@ -47,7 +47,10 @@ export class ReadAhead {
     this.#nextBytes = options.firstBytes ?? this.#maxBytes;
   }
 
-  /** Returns a view that stays valid unless memory is reused. It is short only at the end of the bounds or the file. */
+  /**
+   * Returns a view, which a later read overwrites only if `reusesMemory` is set. It is shorter than `length` only at
+   * the end of the bounds or the file.
+   */
   async read(position: number, length: number, reader: DiskReader = unqueued): Promise<Uint8Array> {
     if (!this.#holds(position, length)) {
       // The first read always runs on another thread, so that the messages of this turn of the event loop can be sent meanwhile.

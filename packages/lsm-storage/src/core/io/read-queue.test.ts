@@ -30,7 +30,7 @@ describe('ReadQueue', () => {
     expect(queue.counts).toEqual({ diskReads: 1, diskReadMs: 5, droppedReads: 0 });
   });
 
-  it('takes turns between flows by their first number, and within a turn by their second number', async () => {
+  it('serves flows round-robin by their first number (customer), and within each by their second (connection)', async () => {
     const { begun, read, end } = disk(1);
     void read('running');
     for (const name of 'abc') void read(name, { flow: [1, 1] });

@@ -76,7 +76,7 @@ export class ReadQueue {
   readonly #monotonicMs: () => number;
   readonly #requests: Lane = new Lane();
   readonly #background: Lane = new Lane();
-  /** Background reads go first while this is above 0. */
+  /** The number of pending `hurryUntil` calls. While it is above 0, background reads have priority over requests. */
   #hurried = 0;
 
   /** `limit` is the maximum number of reads in flight. */
@@ -130,7 +130,10 @@ export class ReadQueue {
     }
   }
 
-  /** Background work always gets one read, so that repair and rebalancing finish even on a disk that is never idle. */
+  /**
+   * Chooses the lane whose read starts next. Background work may keep one read in flight, so that repair and
+   * rebalancing finish even on a busy disk.
+   */
   #nextLane(): Lane | undefined {
     if (this.inFlight >= this.#limit) return undefined;
     const { size: waiting, inFlight } = this.#background;

@@ -37,7 +37,7 @@ export class RunningReads {
     this.#reads.push(read);
     try {
       const bytes = await file.read(position, length, memory);
-      // The copies are made first, because the caller may reuse its memory.
+      // Copy the bytes for the other readers before returning, because the caller may then overwrite its buffer.
       for (const joiner of read.joiners) joiner.resolve(copyInto(joiner.memory, bytes));
       return bytes;
     } catch (error) {

@@ -8,7 +8,7 @@ import type { RunScanner } from '../sorted-run/run-scanner.ts';
 
 export class MergeInput {
   readonly ranges: readonly KeyRange[];
-  /** The files that have not ended, in key order. */
+  /** The scanners of the files that are not fully read yet, in key order. */
   readonly #scanners: RunScanner[];
   readonly #window: KeyRange;
   #current: RunEntry | undefined;
@@ -19,7 +19,7 @@ export class MergeInput {
     this.ranges = scanners.flatMap(({ ranges }) => clipRanges(ranges, window));
   }
 
-  /** `undefined` if the input needs data or has ended. */
+  /** The current entry, or `undefined` if `supply` must read the next block first or no entry is left. */
   get current(): RunEntry | undefined {
     return this.#current;
   }

@@ -51,7 +51,7 @@ class RunMerge {
   readonly #scanners: RunScanner[] = [];
   readonly #written: AddedRun[] = [];
   readonly #relocated: Map<number, RelocatedFile> = new Map();
-  /** The lost key ranges. Range tombstones replace their entries. */
+  /** The key ranges that damage has made unreadable. The output gets range tombstones for them, so that older versions do not reappear. */
   readonly #lost: readonly KeyRange[];
   /** The entries in these ranges are dropped: they are lost, or deleted by a run outside this merge. */
   readonly #dropped: readonly KeyRange[];
@@ -99,7 +99,7 @@ class RunMerge {
     for (const { file } of this.#relocated.values()) await file.close();
   }
 
-  /** If a removal fails, the next open removes the file, because the manifest does not list it. */
+  /** Removes the files written so far. If a removal fails, the next open removes the file, because the manifest does not list it. */
   async abandon(): Promise<void> {
     for (const name of this.#written.flatMap(fileNamesOf))
       await this.#ports.fileSystem.remove(name).catch(() => undefined);
@@ -113,7 +113,8 @@ class RunMerge {
     let from: Uint8Array | undefined = start;
     while (from !== undefined && endsAfter(to, from)) {
       const filePlan = { ...plan, ...numbers.shift() };
-      // The last file numbers are reserved for the part of the last input that lies beyond the window.
+      // Stop splitting the output when only one file number is left: the part of the last input beyond the step's key range needs that
+      // number.
       const maxBytes = step !== undefined && numbers.length > 1 ? step.fragmentBytes : Infinity;
       from = await this.#writeFile(filePlan, { from, to }, maxBytes);
     }
@@ -126,7 +127,7 @@ class RunMerge {
     return { added, further, droppedValueBytes: this.#droppedValueBytes };
   }
 
-  /** Returns the key at which the next file begins. */
+  /** Writes one output file of about `maxBytes` at most, and returns the key at which the next file begins. */
   async #writeFile(plan: RunPlan, { from, to }: KeyRange, maxBytes: number): Promise<Uint8Array | undefined> {
     let end = to;
     const window = this.#job.step && { from, to };
@@ -150,7 +151,7 @@ class RunMerge {
     return step === undefined ? [] : clipRanges([step.window], step.outputWindow);
   }
 
-  /** Returns `to`, or the next key if the file is full before that. */
+  /** Writes the merged entries before `to`. Returns `to`, or the first unwritten key if the file reaches `maxBytes` earlier. */
   async #writeEntries(
     writer: RunWriter,
     to: Uint8Array | undefined,
@@ -169,7 +170,7 @@ class RunMerge {
       if (relocating !== undefined) await relocating;
       if (this.#advancePast(entry.key, first)) await this.#supply();
       if (writer.full) await writer.drain();
-      // Count the bytes read too, because dropped entries also take time.
+      // The bytes read count towards the rate limit too, because a merge that drops most entries writes little but still uses the disk.
       if (this.#bytesRead + this.#bytesWritten + writer.bytes - this.#paced >= paceBytes) await this.#pause(writer);
     }
     return to;
@@ -213,7 +214,7 @@ class RunMerge {
     }
   }
 
-  /** Returns a promise only if the value must be relocated. */
+  /** Adds an entry to the output. Returns a promise only if its value must first be read from a relocated value file. */
   #write(writer: RunWriter, entry: RunEntry): Promise<void> | undefined {
     const { value } = entry;
     const from = value === undefined || value instanceof Uint8Array ? undefined : this.#relocated.get(value.file);

@@ -15,17 +15,23 @@ import type { ResolvedOptions } from '../options/options.ts';
 import { monotonicMsOf } from '../ports/clock.ts';
 import type { ReclaimerDependencies } from './reclaimer.ts';
 
-/** The number of memtables that may wait for a flush. */
+/** Writes stop while more than this many full memtables wait for a flush. */
 const WAITING_MEMTABLES = 2;
 /** Pause before each group, for each run above `slowdownRuns`. */
 const PAUSE_PER_RUN_MS = 1;
-/** During one pass of garbage collection, writes may add this share of what a full pass relocates. */
+/**
+ * During one pass of garbage collection, writes are slowed down so that they add only about this share of the bytes
+ * that a full pass relocates.
+ */
 const WRITES_PER_PASS = 1 / 4;
 /** Writes may run ahead of garbage collection by one memtable, or by this many bytes if that is more. */
 const MIN_LEAD_BYTES = 2 * 1024 * 1024;
-/** Beyond that lead, this many bytes add one millisecond to the pause of each group. */
+/**
+ * For every this many bytes by which writes exceed their allowed lead over garbage collection, each group pauses one
+ * millisecond longer.
+ */
 const BYTES_PER_PAUSE_MS = 256 * 1024;
-/** A collection that is slow or rate-limited must not stop writes. */
+/** Caps the pause of each group, so that a slow or rate-limited garbage collection cannot stop writes altogether. */
 const MAX_COLLECTION_PAUSE_MS = 10;
 
 export interface BackPressureDependencies
@@ -95,7 +101,7 @@ export class BackPressure {
     if (plan?.reason !== 'garbage' || plan.unhurried === true) return 0;
     if (this.#collection?.plan !== plan) {
       const fullPassBytes = passBytes(store.runs, store.values);
-      // The limit for one run file may make a pass of a large store much smaller than a full one.
+      // Cap the allowance, because `MAX_RELOCATED_PER_FILE` may make the actual pass of a large store much smaller than `fullPassBytes`.
       const maxBytes = Math.max(MAX_PASS_BYTES, compactor.runner.bytesTotal);
       const allowance = WRITES_PER_PASS * Math.min(fullPassBytes, maxBytes);
       this.#collection = { plan, loggedBytes: log.bytesAppended, allowance };

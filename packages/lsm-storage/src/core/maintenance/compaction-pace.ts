@@ -20,11 +20,11 @@ const MAX_SECONDS_PER_STORE = 4 * 60 * 60;
 /** The rate under almost no load. `HALVING_REQUESTS_PER_SECOND` requests halve it, and more requests lower it in inverse proportion. */
 const QUIET_BYTES_PER_SECOND = 64 * 1024 * 1024;
 const HALVING_REQUESTS_PER_SECOND = 10;
-/** The logged bytes that count as one request. The log holds compressed values. */
+/** When the load is measured, this many logged bytes (after compression) count as one request. */
 const REQUEST_BYTES = 1024;
 /** A read from the cache needs no disk and little CPU. This many count as one request, unless the CPU is busy. */
 const CACHED_READS_PER_REQUEST = 100;
-/** Each written byte lets compactions read and write this many bytes, and one more for each run. */
+/** For each byte written to the store, compactions may read and write this many bytes, plus one byte for each run. */
 const BYTES_PER_WRITTEN_BYTE = 2;
 
 export interface CompactionPaceDependencies extends Pick<StoragePorts, 'isCpuBusy'> {
@@ -80,7 +80,7 @@ export class CompactionPace {
     const seconds = Math.abs(end.atMs - start.atMs) / 1000;
     const writeRate = writtenBytes / seconds;
     const quietRate = QUIET_BYTES_PER_SECOND / (1 + requests / seconds / HALVING_REQUESTS_PER_SECOND);
-    // If the rate is too low for the merges, runs pile up, and each run raises the rate.
+    // The factor grows with the number of runs, so compactions that fall behind get a higher rate automatically.
     const factor = (BYTES_PER_WRITTEN_BYTE + store.current.runs.length) * this.#rewritesPerTier;
     const baseRate = Math.max(MIN_BYTES_PER_SECOND, storeBytesOf(store) / MAX_SECONDS_PER_STORE, quietRate);
     return baseRate + factor * writeRate;

@@ -37,9 +37,9 @@ export interface CompactorDependencies extends PlanRunnerDependencies {
   readonly findRoom: (bytes: number) => Promise<boolean>;
 }
 
-/** The caller of {@link Compactor.inTurn}. */
+/** The callbacks of long background work, such as an erasure, that runs its own plans through {@link Compactor.inTurn}. */
 export interface Guest extends Pick<PlanControl, 'cancelled' | 'progressed'> {
-  /** While this is true, no compaction is paced. */
+  /** While this returns true, compactions are not slowed down in favour of requests. */
   isHurried(): boolean;
   /** Returns the rate limit for this caller's plan. The limit applies only while no other work waits. */
   bytesPerSecond(): number;
@@ -73,7 +73,10 @@ export class Compactor {
   #reclaimedAt: number;
   readonly #expiry: Expiry;
   readonly #damaged: DamagedRuns;
-  /** Oldest runs that keep their tombstones because no purge rule releases them. */
+  /**
+   * The numbers of oldest runs whose tombstones no purge rule allows to drop. The planner skips them, or it would
+   * rewrite them for ever.
+   */
   readonly #heldTombstones: Set<number> = new Set();
 
   constructor(dependencies: CompactorDependencies, options: ResolvedOptions) {
@@ -99,8 +102,9 @@ export class Compactor {
   }
 
   /**
-   * The number of runs that compactions can merge. Writes must not wait for other runs, because the remedy of a failure may be a write: a
-   * deletion on a full disk, or a replica's record of the keys that it is about to cut out.
+   * The number of runs that compactions can merge now. Back-pressure ignores the runs that a failure blocks, because
+   * only a write may fix that failure: a deletion on a full disk, or a replica's record of the keys that it is about to
+   * cut out.
    */
   get mergeableRuns(): number {
     const { runs } = this.#use.store.current;
@@ -142,7 +146,7 @@ export class Compactor {
   async full(): Promise<void> {
     const planned = (): CompactionPlan | undefined => planFull(this.#use.store.runs, this.#use.store.values);
     await this.#manual(planned);
-    // Only the merge reveals which values were overwritten.
+    // Plan a second time, because only the first merge shows which values were overwritten, and so which value files need relocation.
     await this.#manual(() => {
       const plan = planned();
       return plan !== undefined && plan.relocate.length > 0 ? plan : undefined;
@@ -166,7 +170,8 @@ export class Compactor {
       this.#waitingForTurn--;
     }
     if (this.#stopped) throw closed();
-    // Fail before the first change. Each plan is made again in its turn, because a rewrite renumbers its run.
+    // Call all planners first, so that an invalid plan fails before anything changes. Each is called again later, because a rewrite
+    // renumbers its run.
     for (const planned of planners) planned();
     let done = 0;
     const running = this.#start(async () => {
@@ -275,7 +280,10 @@ export class Compactor {
     return { freeBytes: usableBytes, maxBytes: this.#maxBytes, fragmentBytes };
   }
 
-  /** Tier merges come before an update of the estimates: they need no estimate, and replace the runs that the update would read. */
+  /**
+   * True if the estimates are stale and no tier merge is due. A tier merge goes first: it needs no estimate, and
+   * replaces the runs that an update would read.
+   */
   #isEstimateDue(): boolean {
     return this.estimates.areStale && !this.#isTierDue();
   }
@@ -296,8 +304,8 @@ export class Compactor {
   }
 
   /**
-   * Returns the fully deleted value files to remove at once. They normally go when their runs are rewritten, but a rewrite needs space, so
-   * they are removed first if space is short.
+   * Returns the fully deleted value files to remove now. Normally they are removed when their runs are rewritten, but
+   * if space is short, that rewrite may need their space first.
    */
   #deletedValueFiles(): readonly number[] {
     const { budget } = this.#use;
@@ -345,11 +353,12 @@ export class Compactor {
     await Promise.resolve();
     while (!this.#stopped && this.#waitingForTurn === 0) {
       if (!(await this.#dropDeleted())) return;
-      // After a flush during the update, the next plan uses stale estimates, so that compactions keep up.
+      // Update the estimates only once per plan, even if a flush makes them stale meanwhile. Otherwise frequent flushes could starve
+      // compactions.
       if (this.#isEstimateDue()) await this.#estimate();
       if (this.#stopped) return;
       if (this.#hasDeletedFiles()) continue;
-      // Writes may have begun again. The reclaimer starts the rest of the idle work when they pause.
+      // After a new flush the store counts as busy again. The reclaimer restarts the remaining idle work when the writes pause.
       const activity = store.position.flushedSequence === flushedSequence ? initially : 'busy';
       const { runs } = store.current;
       const besideDamage = this.#planBesideDamage();
@@ -367,7 +376,7 @@ export class Compactor {
   async #planExpired(): Promise<CompactionPlan | undefined> {
     const { store, clock, reader, budget } = this.#use;
     if (this.expiresAt > clock.now()) return undefined;
-    // A rewrite frees nothing while a checkpoint or a reader keeps the files.
+    // Ignore a shortage of space while a checkpoint or a reader keeps the files on disk, because a rewrite would then free nothing.
     const spareBytes = budget.isShort && (await budget.pinnedUpTo()) === 0 ? budget.spareBytes : Infinity;
     const allowedShare = Math.max(SHORT_SHARE, spareBytes / storeBytesOf(store));
     const cancelled = (): boolean => this.#stopped || this.#delaysWrites();
@@ -389,7 +398,7 @@ export class Compactor {
     if (this.#stopped || !isDiskFull(this.#failure)) return false;
     const { fragmentBytes } = this.#use.budget;
     const neededBytes = spaceNeeded(plan, runs, fragmentBytes);
-    // The space estimate for a plan with several steps is too high, so try the reserve if it can hold the largest input file.
+    // For a plan with several steps, `neededBytes` is too high. So release the reserve if it is as large as the largest input file.
     const bytes = fragmentBytes < Infinity ? largestBytesOf(inputFilesOf(plan, runs)) : neededBytes;
     if (!(await this.#use.findRoom(bytes))) this.#maxBytes = neededBytes / 2;
     return true;

@@ -13,7 +13,10 @@ export interface DiskBudgetDependencies
   readonly memtableBytes: number;
 }
 
-/** If readers hold obsolete files of more than this share of the usable space, optional work waits for the readers. */
+/**
+ * Optional compactions wait while readers keep replaced files that exceed this share of the usable space, because more
+ * rewrites would fill the disk.
+ */
 const MAX_HELD_SHARE = 1 / 4;
 
 /**
@@ -37,7 +40,7 @@ export class DiskBudget {
     return Math.max(this.#freeBytes(), this.#use.reserve.bytes);
   }
 
-  /** The free space for work that must not fill the disk. */
+  /** The free space without the reserve, for work that must not fill the disk. It is 0 while the reserve is released. */
   get unreservedBytes(): number {
     return this.#use.reserve.isReleased ? 0 : this.#freeBytes();
   }

@@ -173,7 +173,7 @@ describe('the disk space of a dropped keyspace, a seventh of the store', () => {
 });
 
 describe('the garbage of a few overwrites', () => {
-  it.each(MIXES.slice(0, 2))('stays until space is short: %s', async (_name, keys, sizeOf) => {
+  it.each(MIXES.slice(0, 2))('is reclaimed only when disk space is short: %s', async (_name, keys, sizeOf) => {
     await using scene = await filled(keys, sizeOf);
     await scene.put(keys, (n) => (n % 10 === 0 ? sizeOf(n) : 0));
     await scene.pass(60);
@@ -185,7 +185,7 @@ describe('the garbage of a few overwrites', () => {
   });
 
   it.each(MIXES.slice(0, 2))(
-    'stays while it fits, until the application needs the space: %s',
+    'is not compacted while the disk has room, but is reclaimed once the application needs the space: %s',
     async (_name, keys, sizeOf) => {
       await using scene = await filled(keys, sizeOf);
       scene.leaveFree(4 * MB);
@@ -276,7 +276,7 @@ describe('one large run of an earlier release', { timeout: soak.timeout }, () =>
     }
   }
 
-  it('is split while there is space, so that a full disk recovers later', async () => {
+  it('is split into fragments while the disk has room, so that it can still be compacted once the disk is full', async () => {
     await using scene = await filled(2800, (n) => (n % 2 === 0 ? 1000 : 5000), false);
     expect(scene.engine.stats().runFiles).toBe(1);
     scene.mayWriteFragments = true;

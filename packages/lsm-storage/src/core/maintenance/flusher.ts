@@ -21,7 +21,10 @@ export interface FlusherDependencies {
   readonly log: CommitLog;
   readonly jobs: JobRunner;
   readonly clock: StorageClock;
-  /** A fully flushed log may stay on disk if it is smaller than this. */
+  /**
+   * A log smaller than this may stay on disk after its flush. A larger log gets a new, empty segment, so that the
+   * flushed segments can be removed.
+   */
   readonly spareLogBytes: number;
   readonly commits: () => GroupCommit;
   /** Called after each flush. */
@@ -45,10 +48,10 @@ export class Flusher {
   #together = false;
   /** The number of callers that wait for a flush. */
   #awaited = 0;
-  /** Ends the wait for space. */
+  /** Wakes a flush that waits to be retried after the disk was full. */
   #wake: (() => void) | undefined;
   #stopped = false;
-  /** The last segment that was created to replace the newest one, or 0. */
+  /** The number of the newest segment after the last call of `#replaceNewest`, or 0 if there was no such call. */
   #newestSegment = 0;
   /** The memtable and the callback of the last call of {@link Flusher.whenFlushed}. */
   #watched: { readonly memtable: Memtable; readonly flushed: () => void } | undefined;
@@ -91,7 +94,7 @@ export class Flusher {
   /** Starts flushing the immutable memtables. */
   keepUp(): void {
     if (this.#stopped || this.#failure !== undefined) return;
-    // After a failed write, the log may hold more than was acknowledged.
+    // Do not flush after a failed log write: the log may hold writes that were never acknowledged, and the flush would read them.
     if (this.#use.commits().poison !== undefined) return;
     if (!this.isBehind) return;
     this.#running ??= this.#step().finally(() => {
@@ -183,10 +186,11 @@ export class Flusher {
     }
   }
 
-  /** `isSecond` marks the retry after a run that could not be read back. */
+  /** Writes the memtables to one run and commits it. `isSecond` is true for the single retry after the new run could not be read back. */
   async #flush(memtables: readonly Memtable[], isSecond = false): Promise<void> {
     const { store, log, jobs } = this.#use;
-    // Without later writes, the flushed segment is the newest, which is never removed. So start a new segment if the log is large.
+    // The log never removes its newest segment. If no later write has started a new one, start it here, so that a large flushed segment can
+    // be removed.
     const isLast = store.current.active.size === 0;
     const isRetiring = memtables.some((memtable) => this.#retiring.has(memtable));
     if (isRetiring || (isLast && log.bytes >= this.#use.spareLogBytes)) await this.#replaceNewest(memtables);
@@ -247,7 +251,8 @@ export class Flusher {
 
   async #waitForSpace(error: StorageError): Promise<void> {
     this.#diskFull = error;
-    // After a stop, nothing would wake this wait, and nothing may keep the process alive until the store has closed.
+    // Do not wait once the flusher is stopped: nothing would wake the wait, and its timer may not keep the process alive until the store
+    // has closed.
     if (this.#stopped) return;
     const woken = new Promise<void>((resolve) => (this.#wake = resolve));
     await Promise.race([this.#use.clock.pause(RETRY_MS, this.#awaited === 0), woken]);

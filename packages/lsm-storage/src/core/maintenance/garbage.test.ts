@@ -19,7 +19,7 @@ const LIVE_BYTES = COUNT * VALUE_BYTES;
 const EVERY = soak.on ? 1 : 3;
 const OPTIONS: StorageOptions = { memtableBytes: 128 * 1024, separateBytes: 512, durability: 'none' };
 
-/** Consecutive numbers lie far apart in key order. */
+/** Maps a number to a key, so that consecutive numbers get keys that are far apart in key order. */
 const key = (number: number): Uint8Array => bytes(`key${String((number * 7919) % 100_000).padStart(5, '0')}`);
 const range = (count: number, from = 0): number[] => Array.from({ length: count }, (_, i) => from + i);
 
@@ -93,7 +93,7 @@ function filesPerLive(engine: StorageEngine): number {
 }
 
 describe('a store that only grows', () => {
-  it('writes each value twice, and finds no garbage', async () => {
+  it('writes each value only about twice (log and flush), and runs no garbage collection', async () => {
     const { engine, clock, collections } = await loaded();
     await wait(clock, 20);
     const { loggedBytes, flushedBytes, compactedBytes, garbageBytes } = engine.stats();
@@ -116,7 +116,7 @@ describe('overwritten values', () => {
     await again.close();
   });
 
-  it('are distinguished from new keys in the same runs', async () => {
+  it('count as garbage, while new keys in the same runs do not', async () => {
     const { engine, clock, write, settle } = await loaded();
     await clock.until(engine.compact());
     await write(range(COUNT / 2).map((i) => (i % 4 === 0 ? i : COUNT + i)));
@@ -144,7 +144,7 @@ describe('overwritten values', () => {
     await engine.close();
   });
 
-  it('stay while writes continue, and are removed when the store is quiet', async () => {
+  it('stay on disk while writes continue, and are removed once the writes stop', async () => {
     const { engine, clock, write, isWhole, collections } = await overwritten({ memtableBytes: 8 * MIB });
     for (let second = 0; second < 12; second++) {
       await write(range(100, COUNT + 100 * second));

@@ -82,21 +82,27 @@ export class JobRunner {
     for (const input of inputs) {
       const from = input.firstSequence === firstSequence ? ALL_KEYS.from : window.from;
       const position = this.#fileOf(input).positionOf(from, this.#use.reader);
-      // A damaged index must not stop the merge that replaces it. The job skips the keys before the window.
+      // If the index is damaged, start at the first block, so that the merge that replaces the file can still run. The job skips the keys
+      // before its range.
       starts.push(await position.catch(() => FILE_HEADER_BYTES));
     }
     const restEnd = (plan.window ?? this.#fileOf(inputs.at(-1) as RunDescription).window).to;
-    // A rewrite keeps the windows of its inputs. Beyond them, a newer run may still have writes of the same sequences.
+    // A rewritten file keeps the key range of its inputs. It must not claim more, because outside that range a newer run may still hold
+    // writes of the same sequences.
     const inherited = { from: this.#fileOf(inputs[0] as RunDescription).window.from, to: restEnd };
     const outputWindow = plan.files === undefined ? this.#mergedWindow(step) : (plan.window ?? inherited);
     return { window, outputWindow, restEnd, starts, fragmentBytes, numbers };
   }
 
-  /** Extends the window of a merge step back over its first file of the base, which it replaces entirely. */
+  /**
+   * Returns the key range of a merge step's output. The step replaces whole files of the oldest input, so the range
+   * starts no later than the first of them.
+   */
   #mergedWindow({ inputs, window, firstSequence, lastSequence }: Step): KeyRange {
     const base = inputs.find((input) => input.firstSequence === firstSequence);
     if (base === undefined) return window;
-    // The file's own window says nothing about later sequences.
+    // The file's recorded key range is valid only for its own sequences. If the output covers later sequences too, start at the file's
+    // smallest key.
     const from = base.lastSequence === lastSequence ? this.#fileOf(base).window.from : base.smallestKey;
     return compareBytes(from, window.from) < 0 ? { from, to: window.to } : window;
   }
@@ -105,7 +111,7 @@ export class JobRunner {
     return this.#use.store.files.get(number) as SortedRun;
   }
 
-  /** Returns 0 for no limit. */
+  /** Returns the rate limit of a plan in bytes per second, or 0 for no limit. */
   #rateOf({ unhurried = false }: CompactionPlan): number {
     const { compactionBytesPerSecond: max } = this.#options;
     if (!unhurried) return max;
@@ -115,13 +121,13 @@ export class JobRunner {
   async run(job: Job, control: JobControl): Promise<JobResult> {
     const here = () => runJob(job, this.portsFor(control));
     const { fileSystem } = this.#use;
-    // A worker thread has no lock, so it would not notice that the directory was replaced.
+    // Check the lock here, because a worker thread holds no lock and would not notice that the store's directory was replaced.
     if (fileSystem.assertLocked !== undefined) await fileSystem.assertLocked();
     try {
       return await this.#use.jobs.run(job, control, here);
     } catch (error) {
-      // A failed job removes its own files, but a crashed thread cannot. If the job failed because a name was taken,
-      // which is not an `IO_ERROR`, the file is not the job's.
+      // A crashed worker thread cannot remove its output files, so remove them here. Do so only for `IO_ERROR`: if the job failed because a
+      // file name was taken, that file belongs to someone else.
       const outputs = [job.plan, ...(job.kind === 'compaction' ? (job.step?.numbers ?? []) : [])];
       const files = isIoError(error)
         ? outputs.flatMap(({ run, valueFile }) => [runFileName(run), valueFileName(valueFile)])
@@ -165,7 +171,10 @@ export class JobRunner {
     return { oldest, now: this.#use.clock.now(), purge: { versionAt, rules: this.#rules() } };
   }
 
-  /** An exception from the caller's code must not fail a flush. Using no rules is safe: more tombstones stay. */
+  /**
+   * Returns the application's purge rules, or no rules if its callback throws. That is safe, because it only keeps more
+   * tombstones, and the flush can go on.
+   */
   #rules(): readonly PurgeRule[] {
     this.#rulesFailure = undefined;
     try {

@@ -36,7 +36,10 @@ export interface MaintenanceDependencies extends Omit<StoragePorts, 'manifest'> 
   /** Reads the samples for planning compactions. */
   readonly reader: DiskReader;
   readonly readQueue: ReadQueue;
-  /** Called only after a write or before a flush. */
+  /**
+   * Returns the group commit. It is a function because the group commit is created after `Maintenance`, and is first
+   * needed by a write or a flush.
+   */
   readonly commits: () => GroupCommit;
 }
 
@@ -95,7 +98,10 @@ export class Maintenance {
     });
   }
 
-  /** True if the active memtable should be flushed early. On a full disk that flush would end the kept logs. */
+  /**
+   * True if the active memtable has so many log segments that it should be flushed early. False on a full disk, where
+   * that flush would delete the kept logs.
+   */
   get hasManySegments(): boolean {
     const { segments, bytes } = this.#use.store.current.active;
     return segments.length >= MAX_SEGMENTS && this.budget.unreservedBytes > bytes + FLUSH_OVERHEAD_BYTES;
@@ -144,7 +150,7 @@ export class Maintenance {
     const { active } = store.current;
     this.flusher.retireLogWith(active);
     store.addMemtable(commits().closeOpen());
-    // A refused write is reported to its own caller, and the flush leaves it out.
+    // Ignore the error of a refused write: its own caller receives it, and the flush leaves that write out.
     await commits()
       .barrier()
       .catch(() => undefined);
@@ -202,7 +208,7 @@ export class Maintenance {
   async findRoomForLog(): Promise<boolean> {
     if (await this.findRoom(0)) return true;
     const { flusher, compactor } = this;
-    // A whole compaction can take hours, but each of its steps may free space.
+    // Wait only for the next step of a compaction: each step may free space, and the whole compaction can take hours.
     const job =
       flusher.attempt ?? (compactor.running && Promise.race([compactor.running, compactor.runner.nextEdit()]));
     await job?.catch(() => undefined);

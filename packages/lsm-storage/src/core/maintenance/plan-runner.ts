@@ -54,7 +54,10 @@ const UNDIVIDED_FRAGMENTS = 2;
 export class PlanRunner {
   /** Counters that the engine's statistics report under the same names. */
   readonly counts: { compactions: number; compactedBytes: number } = { compactions: 0, compactedBytes: 0 };
-  /** The numbers of the fragments that were written far too large, because of one large entry or many range tombstones. */
+  /**
+   * The numbers of the fragments that a rewrite cannot split, because of one large entry or many range tombstones. The
+   * planner does not try them again.
+   */
   readonly indivisible: Set<number> = new Set();
   readonly #use: PlanRunnerDependencies;
   readonly #options: ResolvedOptions;
@@ -126,7 +129,8 @@ export class PlanRunner {
         await this.#runStep(pass, step);
       }
       const oldest = store.runs.at(-1);
-      // Drop the oldest run if it has no entries. Its fragments then only record their key ranges.
+      // Drop the oldest run if it has no entries: its files then hold only placeholder tombstones, and no older run is left for them to
+      // hide.
       if (plan.oldest && oldest?.entries === 0) await this.drop(filesOf(oldest), []);
       return true;
     } finally {

@@ -260,7 +260,7 @@ describe('deleted data', () => {
     await store.engine.close();
   });
 
-  it('causes only a few checks if the clock stands still', async () => {
+  it('does not make the reclaimer poll endlessly if the clock stands still', async () => {
     let pauses = 0;
     const clock = {
       now: () => 0,

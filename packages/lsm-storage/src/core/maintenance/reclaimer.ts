@@ -57,7 +57,7 @@ const MIN_FREED_BYTES = 1024 * 1024;
  * deletes all the time, and would otherwise cause a small flush every ten seconds.
  */
 const BUSY_SHARE = 1 / 4;
-/** Deletions that free this share of the store trigger a flush, whatever else the memtable holds. */
+/** Deletions that free this share of the store trigger a flush, even if they free less than the size of the memtable. */
 const LARGE_SHARE = 1 / 8;
 
 export class Reclaimer {
@@ -72,7 +72,7 @@ export class Reclaimer {
   #deletions = 0;
   /** When `#deletions` last changed. Each check resets this time, so that checks do not repeat for ever if the clock stands still. */
   #deletedAt = -Infinity;
-  /** How often the reclaimer has waited for further deletions. */
+  /** How many times in a row the check was postponed because deletions continued. */
   #delays = 0;
   /** The flush count and the size of the active memtable at the last check. */
   #flushes = 0;
@@ -181,7 +181,8 @@ export class Reclaimer {
     this.#memtableBytes = store.current.active.bytes;
     compactor.keepUp(activity);
     if (!flusher.isRunning && compactor.running === undefined) void reserve.keepUp();
-    // Check again for work deferred while the store was busy. After that, only a change can create work.
+    // Schedule another check until the store is quiet, so that the work deferred while it was busy gets done. After that, sleep until
+    // something changes.
     if (reserve.isReleased || isDeleting) this.#scheduleCheck(DELETIONS_MS);
     else if (this.#changed && activity !== 'quiet') this.#scheduleCheck(IDLE_MS);
     else this.#sleep();
@@ -199,7 +200,8 @@ export class Reclaimer {
     this.#changed = false;
     const now = this.#use.clock.now();
     const { earliestDeadline } = this.#use.store.current.active;
-    // Back off exponentially, in case entries expire one by one.
+    // Once the earliest deadline has passed, double the wait at each check, so that entries that expire one by one do not cause constant
+    // checks.
     const memtableAt = earliestDeadline > now ? earliestDeadline : 2 * now - earliestDeadline;
     const { expiresAt, dependsOnDisk } = this.#use.compactor;
     const dueIn = Math.min(expiresAt, memtableAt, dependsOnDisk ? now + DISK_CHECK_MS : Infinity) - now;
@@ -217,7 +219,8 @@ export class Reclaimer {
     const { runs } = this.#use.store.current;
     let entries = 0;
     let stored = 0;
-    // While deletions continue, ignore those of recently written keys: the normal flush of the full memtable frees their space.
+    // While deletions continue, do not count deletions of recently written keys, because the regular flush of the full memtable frees their
+    // space anyway.
     const deletions = memtable.deletions - (isDeleting ? memtable.recentKeyDeletions : 0);
     let freed = rangeBytes + (isDeleting || !mayBeDead ? 0 : memtable.deadShare(now) * memtable.bytes);
     for (const { description } of runs) {

@@ -47,7 +47,7 @@ describe('the reserve', () => {
     expect(disk.contents(RESERVE_FILE).length).toBeGreaterThan(2 * MIB);
   });
 
-  it('counts as released until it is refilled', async () => {
+  it('stays in the released state until its file has grown back', async () => {
     const disk = new CrashableFileSystem();
     const fault = new Fault({ code: 'DISK_FULL', picks: (call) => call === 'write', from: 1, count: Infinity });
     fault.lift();

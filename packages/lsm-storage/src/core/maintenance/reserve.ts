@@ -40,12 +40,12 @@ export interface ReserveDependencies {
 export class Reserve {
   readonly #use: ReserveDependencies;
   #bytes: number;
-  /** The size at which a released reserve counts as refilled, or 0 if it is not released. */
+  /** The size to which the file must grow again before ordinary writes are accepted, or 0 if the reserve is not released. */
   #missing: number;
   /** Serialises changes of the file. Never rejects. */
   #last: Promise<unknown> = Promise.resolve();
 
-  /** `isReleased` is true if opening the store needed the space. */
+  /** `isReleased` is true if the disk was so full that files had to be removed to open the store. */
   constructor(dependencies: ReserveDependencies, bytes: number, isReleased: boolean) {
     this.#use = dependencies;
     this.#bytes = bytes;

@@ -8,7 +8,7 @@ import { checksumOfParts, crc32 } from '../base/checksum.ts';
 import type { ManifestPosition, RunDescription, RunPage, ValueFileDescription } from '../ports/manifest.ts';
 import type { RowChecksums } from './row-checksums.ts';
 
-/** Covers the whole description of a run, including its references to value files. */
+/** Computes the checksum of a run's whole description, including its references to value files. */
 export function checksumOfDescription(run: RunDescription): number {
   const writer = new ByteWriter();
   writer.u64(run.number);
@@ -31,7 +31,7 @@ export function checksumOfDescription(run: RunDescription): number {
   return crc32(writer.view());
 }
 
-/** `pageKeys` is the checksum of the first keys of the run's pages. */
+/** Computes the checksum of a run's row. `pages` is the number of its index pages, and `pageKeys` is the checksum of their first keys. */
 export function checksumOfRun(run: RunDescription, pages: number, pageKeys: number): number {
   const writer = new ByteWriter();
   writer.u32(checksumOfDescription(run));
@@ -59,14 +59,17 @@ export function checksumOfState(position: ManifestPosition, runs: RowChecksums, 
   return crc32(valueFiles.encoded, crc32(runs.encoded, crc32(writer.view())));
 }
 
-/** Includes the run and page numbers, so that a misplaced page is detected. */
+/** Computes the checksum of an index page. It includes the run and page numbers, so that a misplaced page is detected. */
 export function checksumOfPage(run: number, page: number, { firstKey, index, filter }: RunPage): number {
   const lengths = new ByteWriter();
   for (const part of [firstKey, index, filter]) lengths.u32(part.length);
   return checksumOfParts(run, page, [lengths.view(), firstKey, index, filter]);
 }
 
-/** Covers the first keys of all pages of a run, which are read without the pages. */
+/**
+ * Computes one checksum over the first keys of a run's index pages. They need their own checksum, because they are read
+ * without the pages.
+ */
 export function checksumOfPageKeys(firstKeys: readonly Uint8Array[]): number {
   const writer = new ByteWriter();
   for (const key of firstKeys) writeKey(writer, key);

@@ -25,7 +25,7 @@ export function nextOpening(openings: readonly Opening[], firstSegment: number, 
   writer.u32(openings.at(-1)?.identity ?? NO_IDENTITY);
   writer.u64(firstSegment);
   writer.u64(Math.max(0, Math.floor(now)));
-  // A segment header has 31 bits for the identity.
+  // Drop one bit, because a segment header has only 31 bits for the identity. Avoid 0, which means "no identity".
   return { firstSegment, identity: crc32(writer.view()) >>> 1 || 1 };
 }
 

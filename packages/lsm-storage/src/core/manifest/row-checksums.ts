@@ -35,7 +35,7 @@ export class RowChecksums {
     this.#numbers.splice(index, 0, number);
   }
 
-  /** Ignores a number that has no row. */
+  /** Removes the checksum of a file. Does nothing for an unknown file number. */
   remove(number: number): void {
     const index = this.#indexOf(number);
     if (this.#numbers[index] !== number) return;

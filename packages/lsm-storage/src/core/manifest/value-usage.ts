@@ -26,7 +26,7 @@ export interface UsageEdit {
 
 interface Usage {
   readonly description: ValueFileDescription;
-  /** The values to which runs point, and their bytes. */
+  /** How many of this file's values are still referenced by runs, and their total size. */
   values: number;
   bytes: number;
   garbage: number;
@@ -79,12 +79,12 @@ export class ValueUsage {
     return this.#files.get(file)?.description;
   }
 
-  /** The number of values in a file to which runs point. `undefined` if there is no such file. */
+  /** Returns how many of this file's values are still referenced by runs, or `undefined` if there is no such file. */
   usedValuesOf(file: number): number | undefined {
     return this.#files.get(file)?.values;
   }
 
-  /** Returns the files to which no run points after an edit with these runs. */
+  /** Returns the value files that would no longer be referenced after an edit that removes and adds these runs. */
   unusedAfter(removedRuns: readonly RunDescription[], addedRuns: readonly RunDescription[]): number[] {
     const [removed, added] = [referencesByFile(removedRuns), referencesByFile(addedRuns)];
     const unused = Array.from(this.#unused, ({ description }) => description.number);
@@ -144,7 +144,10 @@ export class ValueUsage {
   }
 }
 
-/** If all values are live, the remaining bytes are header and footer, which relocation would not reclaim. */
+/**
+ * Returns the bytes that relocating the file would free. That is 0 if all values are live, because the other bytes are
+ * only header and footer.
+ */
 function garbageOf({ description, values, bytes }: Usage): number {
   return values === 0 || values >= description.values ? 0 : Math.max(0, description.bytes - bytes);
 }

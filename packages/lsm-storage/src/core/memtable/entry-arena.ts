@@ -223,7 +223,7 @@ export class EntryArena {
     return restLengthAt(this.#slabOfEntry(entry), this.#at[entry] as number) ?? 0;
   }
 
-  /** Returns up to `count` entries at even distances in the slabs, so a large entry is drawn more often than a small one. */
+  /** Samples up to `count` entries at equal byte intervals, so that a large entry is drawn more often than a small one. */
   sampleByBytes(count: number): number[] {
     const sizes = this.#slabs.map((slab) => (slab === this.#slab ? this.#used : slab.length));
     const stride = sizes.reduce((sum, size) => sum + size, 0) / count;

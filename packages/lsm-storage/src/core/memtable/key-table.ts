@@ -25,9 +25,9 @@ export class KeyTable {
   #keys = 0;
   /** The hash of each entry's key, by entry number. */
   #hashes: Uint32Array = new Uint32Array(INITIAL_SLOTS / 2);
-  /** The previous version of the same key. */
+  /** Maps each entry number to the previous entry of the same key, or to `NONE`. */
   #previous: Int32Array = new Int32Array(INITIAL_SLOTS / 2);
-  /** The first version of the same key. */
+  /** Maps each entry number to the first entry of the same key. */
   #first: Int32Array = new Int32Array(INITIAL_SLOTS / 2);
   /** Maps the first version of a key to its newest version. */
   #newest: Int32Array = new Int32Array(INITIAL_SLOTS / 2);
@@ -69,7 +69,7 @@ export class KeyTable {
     const first = this.#first[entry] as number;
     this.#newest[first] = this.#previous[entry] as number;
     if (first !== entry) return false;
-    // Removing the last slot of a probe sequence does not break the sequence.
+    // The slot can simply be cleared: this key was added last, so no other key's probe sequence passes through it.
     this.#slots[this.#slotOfEntry(entry, this.#hashes[entry] as number)] = FREE;
     this.#keys--;
     return true;
@@ -101,7 +101,7 @@ export class KeyTable {
     return this.#newest[this.#first[entry] as number] !== entry;
   }
 
-  /** The slot of an entry's key, or the free one where it would go. */
+  /** Returns the slot that holds the entry's key, or the free slot in which that key would be inserted. */
   #slotOfEntry(entry: number, hash: number): number {
     const numberMask = this.#numberMask;
     const mask = this.#slots.length - 1;
@@ -132,7 +132,10 @@ export class KeyTable {
     this.#numberMask = numberMask;
   }
 
-  /** Reinserts in entry order, so that the last key added is also the last in its probe sequence. */
+  /**
+   * Enlarges the table. Keys are reinserted in their original order, because `removeLast` needs the newest key to be
+   * last in its probe sequence.
+   */
   #growSlots(keys: number): void {
     let { length } = this.#slots;
     while (length < 2 * keys) length *= 2;

@@ -51,7 +51,7 @@ export class MemtableCursor {
     }
   }
 
-  /** Skips the other keys that the same range tombstone deletes. The cursor reports only the first. */
+  /** Skips the further keys that the same range tombstone deletes, so that the cursor yields only one tombstone for them all. */
   #passDeleted(key: Uint8Array): void {
     const fragment = this.#memtable.ranges.fragmentAt(key, this.#upTo);
     if (fragment === undefined) return;

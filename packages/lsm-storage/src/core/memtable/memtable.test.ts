@@ -92,7 +92,7 @@ function expectAsModel(memtable: Memtable, writes: readonly Write[], upTo: numbe
 }
 
 describe('memtable', () => {
-  it('agrees with a list of writes as of any sequence, even one below its first', () => {
+  it('reads the same as a plain list of writes at any sequence, even a sequence before its first entry', () => {
     fc.assert(
       fc.property(fc.array(write, { maxLength: 40 }), fc.nat(50), (writes, until) => {
         const memtable = newMemtable();

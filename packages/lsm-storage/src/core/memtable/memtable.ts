@@ -40,7 +40,6 @@ export class Memtable {
   #isLastKeyNew = true;
   #earliestDeadline = Infinity;
 
-  /** `firstSequence` is the sequence of its first entry. */
   constructor(pool: SlabPool, firstSequence: number) {
     this.entries = new EntryArena(pool);
     this.#table = new KeyTable(this.entries);
@@ -78,7 +77,7 @@ export class Memtable {
     return this.#earliestDeadline;
   }
 
-  /** Counts the last entry as a deletion, because it replaces something larger. */
+  /** Counts the last entry as a deletion. Call it for a tombstone, or for a put that frees space by replacing a larger value. */
   noteDeletion(): void {
     this.#deletions++;
     if (!this.#isLastKeyNew) this.#recentKeyDeletions++;

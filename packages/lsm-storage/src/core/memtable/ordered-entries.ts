@@ -19,7 +19,7 @@ export class OrderedEntries {
   /** No chunk is empty, and every key of a chunk is smaller than every key of the next. */
   #chunks: number[][] = [];
   #waiting: number[] = [];
-  /** How often the chunks changed. */
+  /** Counts the changes of the chunks. A cursor compares it with its own copy, to know when its position is stale. */
   #changes = 0;
 
   constructor(entries: EntryArena) {
@@ -31,7 +31,7 @@ export class OrderedEntries {
     this.#waiting.push(entry);
   }
 
-  /** Removes a key that was added. */
+  /** Removes a key, given the number of its first entry. The key must be in the index. */
   remove(entry: number): void {
     this.#settle();
     this.#changes++;

@@ -39,7 +39,7 @@ describe('sorting entries by key', () => {
     );
   });
 
-  it('sorts keys whose four-byte heads use all 32 bits', { tags: 'thorough' }, () => {
+  it('sorts keys whose first four bytes after the common prefix use all 32 bits', { tags: 'thorough' }, () => {
     const keys = Array.from({ length: 70_000 }, (_, i) => {
       const hash = Math.imul(i + 1, 0x9e3779b1) >>> 0;
       return Uint8Array.of(hash >>> 24, hash >>> 16, hash >>> 8, hash, i >>> 8, i);

@@ -6,10 +6,10 @@
 
 import type { EntryArena } from './entry-arena.ts';
 
-/** Below this count, comparing keys is just as fast. */
+/** Fewer entries than this are sorted by comparing their keys directly, which is just as fast. */
 const FEW_ENTRIES = 24;
 
-/** A number holds 53 bits exactly: 32 for the head and 21 for the index. */
+/** The number of indexes that fit beside a 32-bit head, because a JavaScript number holds only 53 bits exactly. */
 const MAX_PLACES = 2 ** 21;
 
 /** Returns the entry numbers in ascending key order. The keys must be distinct. */
@@ -33,7 +33,8 @@ function sortInPlace(entries: EntryArena, numbers: Uint32Array): void {
     for (; end < numbers.length && Math.floor((heads[end] as number) / places) === head; end++) {
       numbers[end] = unsorted[(heads[end] as number) - head * places] as number;
     }
-    // All heads are equal only if some keys end where others continue with zeros.
+    // If all heads are equal, recursion would never end, so compare the keys. This happens when some keys end where others continue with
+    // zeros.
     if (end - start === numbers.length) sortByComparing(entries, numbers);
     else if (end - start > 1) sortInPlace(entries, numbers.subarray(start, end));
   }
