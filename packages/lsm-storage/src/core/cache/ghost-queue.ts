@@ -16,8 +16,8 @@ const MIN_WORDS = 1024;
 const TIME_BITS = 12;
 const LATEST = 2 ** TIME_BITS - 1;
 /**
- * An entry expires after this many time steps. That is only a quarter of the range of the time bits, so an old entry
- * rarely looks new after the time wraps around.
+ * An entry expires after this many time steps. That is only a quarter of the range of the time bits, so that those
+ * bits can tell expired entries from recent ones.
  */
 const STEPS = 1024;
 
