@@ -10,7 +10,7 @@ it.each([
   ],
   [
     { reachable: true, behind: true, waitingWrites: 1, oldestWaitingMs: 7000 },
-    'behind: 1 write waits for it, for 7 s; it is not known to be complete yet',
+    'behind: 1 write waits for it, for 7 s; it is not yet known to have all writes',
   ],
   [
     { reachable: false, behind: true, waitingWrites: 600, oldestWaitingMs: 180_000, completeUntil },

@@ -45,7 +45,7 @@ export function describeDataCentre(centre: DataCentreStatus): string {
     completeUntil === undefined
       ? centre.witness
         ? 'it is a witness'
-        : 'it is not known to be complete yet'
+        : 'it is not yet known to have all writes'
       : `it is complete up to ${new Date(completeUntil).toISOString().replace(/\.\d+Z$/, 'Z')}`;
   return `data centre ${name} is ${state}: ${backlog}; ${complete}`;
 }

@@ -98,6 +98,6 @@ export function describeErasure({ erasedUpToMs, isOverdue, pass, heldBy }: Erasu
       ? 'deleted values may still be in the files'
       : `deleted values are erased up to ${new Date(erasedUpToMs).toISOString().replace(/\.\d+/, '')}`;
   const overdue = isOverdue ? ', and their erasure is overdue' : '';
-  const running = pass === undefined ? '' : `; a pass is at ${Math.floor(100 * pass.share)} %`;
+  const running = pass === undefined ? '' : `; the current erasure is at ${Math.floor(100 * pass.share)} %`;
   return [`${moment}${overdue}${running}`, ...heldBy.map((wait) => `erasure waits for ${describeErasureWait(wait)}`)];
 }

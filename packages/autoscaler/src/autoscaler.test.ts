@@ -168,7 +168,7 @@ describe('explains', () => {
     ['operations', { operations: 1300 }, 5, '433 operations a second for each node, above the target of 300 for 60 s'],
     ['loop', { loop: 2.4 }, 4, 'event loops at work 80 % of the time, above the target of 60 % for 60 s'],
     ['disk', { disk: 2.2 }, 4, 'disks 73 % full, above the target of 70 % for 60 s'],
-    ['latencyMs', { latencyMs: 200 }, 4, 'slow reads of 200 ms, above the target of 50 ms for 60 s'],
+    ['latencyMs', { latencyMs: 200 }, 4, 'a p99 read latency of 200 ms, above the target of 50 ms for 60 s'],
   ])('why members are added: %s', (rule, load, members, because) => {
     const autoscaler = new Autoscaler(options);
     const part = Object.fromEntries(
@@ -186,7 +186,7 @@ describe('explains', () => {
     const decisions = Array.from({ length: 301 }, (_, second) => autoscaler.decide({ nowMs: second * 1000, loads }));
     const steady = '150 operations a second for each node, within the target of 300';
     expect(decisions[299]).toEqual({ members: 4, rule: 'steady', because: steady });
-    const spare = '3 nodes would have been below 80 % of every target for 300 s';
+    const spare = 'with only 3 nodes, the load would have stayed below 80 % of every target for 300 s';
     expect(decisions[300]).toEqual({ members: 3, rule: 'spare', because: spare });
   });
 });

@@ -285,7 +285,11 @@ describe('shrinking', () => {
   it('waits for twice the time of a move, once for several leaves', () => {
     const run = watch();
     const { hold } = run(minute, nodesIn('abcabc', { gb: 50 }));
-    expect(hold).toEqual({ by: 'delay', because: '5 nodes must be enough for 28 min first', forMs: 1_620_000 });
+    expect(hold).toEqual({
+      by: 'delay',
+      because: '5 nodes must be enough for 28 min before a node is removed',
+      forMs: 1_620_000,
+    });
     expect(run(26 * minute, nodesIn('abcabc', { gb: 50 })).members).toBe(6);
     expect(run(minute, nodesIn('abcabc', { gb: 50 })).members).toBe(5);
     expect(run(6 * minute, nodesIn('abcab', { gb: 50 })).members).toBe(4);

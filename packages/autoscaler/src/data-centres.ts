@@ -128,7 +128,7 @@ function holdOf(wishes: readonly Wish[], minimum: number | undefined): Hold {
   if (first !== undefined) return first;
   if (minimum !== undefined) return { by: 'minimum', because: `the minimum is ${minimum} nodes` };
   if (wishes.some(({ change }) => change < 0)) return { by: 'down', because: 'a node is down' };
-  return { by: 'minimum', because: 'each data centre needs its nodes for its replicas' };
+  return { by: 'minimum', because: 'no data centre has more nodes than its replicas need' };
 }
 
 /** Converts the growth of a data centre to a size of the cluster. */

@@ -94,7 +94,7 @@ export class ShrinkRule {
     this.#hasSpare = slots === 0 && floor === undefined;
     if (this.#hasSpare) {
       this.#expected = { members: left, busiest };
-      const because = `${left} nodes would have been below ${maxAfterwards * 100} % of every target for ${delay}`;
+      const because = `with only ${left} nodes, the load would have stayed below ${maxAfterwards * 100} % of every target for ${delay}`;
       return { members: left, rule: 'spare', because };
     }
     const obstacle = this.#obstacleIn(history.recent, group);
@@ -105,7 +105,11 @@ export class ShrinkRule {
       return { by: 'floor', because, forMs: Math.max(floor.forMs, slots * slotMs) };
     }
     if (!Number.isFinite(slots)) return { by: 'delay', because: 'the options do not allow the removal of nodes' };
-    return { by: 'delay', because: `${left} nodes must be enough for ${delay} first`, forMs: slots * slotMs };
+    return {
+      by: 'delay',
+      because: `${left} nodes must be enough for ${delay} before a node is removed`,
+      forMs: slots * slotMs,
+    };
   }
 
   /** Returns the measure that would come nearest to its target or limit after a leave. */

@@ -18,6 +18,8 @@ it('adds a node when the load rises and removes it when the load falls, without 
   const wishes = said.filter((line) => line.startsWith('the cluster wants'));
   expect(wishes).toEqual([
     expect.stringMatching(/^the cluster wants 4 nodes, and has 3: \d+ operations a second for each node, above/),
-    expect.stringMatching(/^the cluster wants 3 nodes, and has 4: 3 nodes would have been below 80 % of every target/),
+    expect.stringMatching(
+      /^the cluster wants 3 nodes, and has 4: with only 3 nodes, the load would have stayed below 80 % of every target/,
+    ),
   ]);
 });

@@ -5,7 +5,7 @@ const refuse = (code: string, detail: string) => () =>
   answerOf('node:7400', { status: 400, headers: {}, body: { code, detail } });
 
 it.each([
-  ['NOT_FOUND', 'there is nothing at this path; GET / names what there is'],
+  ['NOT_FOUND', 'there is nothing at this path; GET / lists the main paths'],
   ['METHOD_NOT_ALLOWED', 'this path takes GET, HEAD, OPTIONS'],
   ['UNKNOWN_PARAMETER', 'this request takes timeout, got "automatic"'],
   ['MALFORMED_BODY', 'Unrecognized key: "floor"'],

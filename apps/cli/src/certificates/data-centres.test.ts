@@ -11,7 +11,7 @@ const members = [1, 2, 3].map((number) => memberIn('berlin', number));
 
 it('says which keyspaces a new data centre lacks, and how to extend one', () => {
   expect(adviceForNewcomer(members, memberIn('paris', 4))).toEqual([
-    'a keyspace that counts its replicas by data centre has none in paris until you extend it. ' +
+    'a keyspace that sets its replicas per data centre has none in paris until you extend it. ' +
       'When the servers there have joined, run for example: kv keyspace change KEYSPACE --replicas berlin=3,paris=3',
   ]);
 });

@@ -14,7 +14,7 @@ interface AutoscalerCommand {
 
 const maxNodes = 1024;
 const confirmations: Partial<Record<Change, string>> = {
-  forget: 'the floor is forgotten, so earlier peaks no longer keep the cluster from shrinking',
+  forget: 'the minimum size from past load is forgotten, so earlier peaks no longer keep the cluster from shrinking',
   resume: 'the autoscaler has resumed',
 };
 

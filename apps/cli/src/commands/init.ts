@@ -25,9 +25,9 @@ export async function run({ options, args, kv, usage }: Invocation<Options>): Pr
   }
   const perMachine = readWholeNumber('per-machine', options['per-machine'] ?? '1', 1, maxPerMachine);
   if (perMachine > 1 && args.length === 0)
-    throw usageError('--per-machine lays out a new cluster: leave out --topology');
+    throw usageError('--per-machine is only for a new cluster: leave out --topology');
   if (options.witness.length > 0 && args.length === 0)
-    throw usageError('--witness lays out a new cluster: leave out --topology');
+    throw usageError('--witness is only for a new cluster: leave out --topology');
   const { text: KV_TOKEN, entry } = drawToken(Date.now());
   const first = { ...entry, name: 'applications', admin: false, metrics: true, grants: [allKeys] };
   // An existing cluster keeps the tokens that it has, so only a new one gets the first token.

@@ -12,7 +12,8 @@ type Healing = StatusView['healing'];
 export async function run({ options, args: [asked] }: Invocation<{ readonly ca?: string }>): Promise<Report> {
   const forMs = asked === undefined || asked === 'end' ? asked : readLength(asked);
   const healing = await ask(findEndpoint(options.ca), forMs);
-  if (healing === undefined) throw new CommandError('this node runs a release without healing', 'NOT_SUPPORTED');
+  if (healing === undefined)
+    throw new CommandError('this node runs an old release that never removes nodes by itself', 'NOT_SUPPORTED');
   const { maintenanceMs } = healing;
   const text =
     maintenanceMs === undefined

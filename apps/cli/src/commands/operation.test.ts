@@ -56,7 +56,7 @@ it('changes the settings of the autoscaler, and says what it has done', { tags: 
   expect(warned()).toEqual([expect.stringContaining('has 3 replicas, so the cluster keeps at least 3 nodes')]);
   await kv('autoscaler reset');
   expect(await kv('autoscaler resume')).toContain('the autoscaler has resumed');
-  expect(await kv('autoscaler forget')).toContain('the floor is forgotten');
+  expect(await kv('autoscaler forget')).toContain('the minimum size from past load is forgotten');
 });
 
 it('previews a move, makes it, and waits for its end', { tags: 'thorough' }, async () => {

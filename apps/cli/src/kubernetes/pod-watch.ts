@@ -87,7 +87,7 @@ export class PodWatch {
         this.#reportOnce(
           pod,
           'rival',
-          `has not joined, and may be in the way of ${this.#set}-${hindered}, which has data`,
+          `has not joined, and may block the start of ${this.#set}-${hindered}, which has data`,
         );
       }
       if (now - newcomer.since >= this.#timeoutMs) {

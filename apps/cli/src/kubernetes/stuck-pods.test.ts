@@ -273,7 +273,7 @@ describe('while the pod of a member waits for a machine, a new pod', () => {
     world.displace('kv-0');
     await world.elapse(20_000);
     expect(world.replicas).toEqual({ kv: 3 });
-    expect(world.said.join()).toContain('kv-3 has not joined, and may be in the way of kv-0, which has data');
+    expect(world.said.join()).toContain('kv-3 has not joined, and may block the start of kv-0, which has data');
   });
 
   it('is withdrawn if Kubernetes cannot create the pod of the member, as under a quota', async () => {

@@ -39,7 +39,7 @@ export const backups: Section = {
       args: [0, 0],
       examples: [
         ['--to backups', 'make a backup'],
-        ['--to s3://acme/kv --follow --keep 7', 'keep every moment of the last seven days'],
+        ['--to s3://acme/kv --follow --keep 7', 'allow a restore to any moment of the last seven days'],
       ],
       synonyms: ['snapshot', 'dump'],
       load: () => import('../commands/backup/make.ts'),
@@ -107,7 +107,7 @@ export const backups: Section = {
       args: [0, 0],
       examples: [
         ['--from backups', 'write the newest backup to a new cluster'],
-        ['--from backups --keyspace users --at 2026-12-31T23:59:00Z', 'take one keyspace back to this time'],
+        ['--from backups --keyspace users --at 2026-12-31T23:59:00Z', 'restore one keyspace to its state at this time'],
         ['--from backups --keyspace users --as users-old', 'look at old values, and leave the present ones alone'],
         ['--from backups --keyspace app --prefix tenant/acme/', 'bring back the deleted keys of one tenant'],
       ],

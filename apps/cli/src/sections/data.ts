@@ -8,7 +8,10 @@ const level = text(
   'LEVEL',
   'how many nodes must answer: a number, one, quorum, all, local-one, local-quorum or each-quorum',
 );
-const levels = { level, sloppy: choice(['true', 'false'], 'whether fallbacks count while owners are down') };
+const levels = {
+  level,
+  sloppy: choice(['true', 'false'], 'whether fallback nodes count towards the quorum while owners are down'),
+};
 const range = {
   gt: text('KEY', 'only keys after this one'),
   gte: text('KEY', 'only keys from this one on'),
@@ -134,7 +137,7 @@ export const data: Section = {
       name: 'usage',
       summary: 'show keys and bytes by prefix, the largest first',
       about: [
-        'A prefix ends with / or :, and each key counts for one prefix. The bytes are those of one copy of the values, with all siblings and before compression. It scans all keys.',
+        'A prefix ends with / or :, and each key is counted under only one prefix. The bytes are those of one copy of the values, with all siblings and before compression. It scans all keys.',
       ],
       forms: ['[--keyspace NAME] [--prefix PREFIX]'],
       options: {

@@ -13,7 +13,7 @@ const settings = {
   ),
   'read-level': level('how many replicas must answer a read that names no level'),
   'write-level': level('how many replicas must store a write that names no level'),
-  sloppy: choice(['true', 'false'], 'whether other nodes count while owners are down'),
+  sloppy: choice(['true', 'false'], 'whether fallback nodes count towards the quorum while owners are down'),
   compressed: choice(['true', 'false'], 'whether the nodes compress values'),
 };
 

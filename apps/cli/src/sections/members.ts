@@ -56,7 +56,7 @@ export const members: Section = {
       args: [0, 1],
       examples: [
         ['2h', 'remove no node in the next two hours'],
-        ['end', 'let the cluster heal again'],
+        ['end', 'let the cluster remove lost nodes again'],
       ],
       synonyms: ['heal', 'healing', 'noout'],
       load: () => import('../commands/maintenance.ts'),

@@ -20,8 +20,8 @@ type Told = readonly [tone: ClusterEvent['tone'], text: string];
 const memberEvents: Readonly<Record<MemberState, Told>> = {
   up: ['good', 'is up'],
   silent: ['warning', 'does not answer'],
-  suspect: ['warning', 'is suspected by gossip'],
-  'stepped-back': ['bad', 'has stepped back: its disk does not work'],
+  suspect: ['warning', 'is suspected to be down'],
+  'stepped-back': ['bad', 'has stepped back: it serves no requests, because its disk does not work'],
   down: ['bad', 'is believed down'],
 };
 

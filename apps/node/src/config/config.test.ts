@@ -121,7 +121,7 @@ describe('readConfig', () => {
     const warnings: string[] = [];
     const args = [...needed, '--data', 'e', '--node', 'node-1', '--cors', '*', '--cors', 'http://a'];
     expect(readConfig(args, {}, (warning) => warnings.push(warning))).toMatchObject({ data: 'e' });
-    expect(warnings).toEqual(['--data is given twice, and only the last value counts']);
+    expect(warnings).toEqual(['--data is given twice, and only the last value is used']);
   });
 
   it('prefers flags to variables, and variables to the file', () => {

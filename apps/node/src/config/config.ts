@@ -160,7 +160,10 @@ const options = z.strictObject({
   starter: text
     .regex(/^http:\/\/127\.0\.0\.1:\d+$/, { error: 'must be http://127.0.0.1:PORT' })
     .optional()
-    .meta({ value: 'ORIGIN', description: 'set by `kv start`: where the dashboard finds the buttons of "Try it"' }),
+    .meta({
+      value: 'ORIGIN',
+      description: 'set by `kv start`: the address to which the node forwards the "Try it" actions of the dashboard',
+    }),
   ...memoryOptions,
   requestBudget: z.coerce
     .number({ error: 'must be a number of MiB' })

@@ -42,7 +42,8 @@ export function readFlags(
     if (lacksValue) faults.push(`${rawName} needs a value`);
     else if (before !== undefined && option.isList) given[option.key] = `${before},${value}`;
     else {
-      if (before !== undefined && before !== value) warn?.(`${rawName} is given twice, and only the last value counts`);
+      if (before !== undefined && before !== value)
+        warn?.(`${rawName} is given twice, and only the last value is used`);
       given[option.key] = value;
     }
   }

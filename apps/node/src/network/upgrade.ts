@@ -114,7 +114,11 @@ export function dialUpgrade(
   outgoing.on('upgrade', (_response, socket, head) => settle(() => done.upgraded({ socket, head })));
   outgoing.on('response', (response) => {
     outgoing.destroy();
-    settle(() => done.failed(new Error(`the other end answered ${response.statusCode}, not a connection of frames`)));
+    settle(() =>
+      done.failed(
+        new Error(`the other end answered ${response.statusCode}, and did not upgrade to the binary protocol`),
+      ),
+    );
   });
   // If a host name has several addresses, the error for the first address is reported.
   outgoing.on('error', (error) =>

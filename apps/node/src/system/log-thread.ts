@@ -50,7 +50,7 @@ export class LogThread {
    */
   write(descriptor: number, bytes: Uint8Array): number {
     const queued = (this.#posted - Atomics.load(this.#state, finished)) | 0;
-    if (queued >= maxQueued) throw new Error('too many lines wait for the log');
+    if (queued >= maxQueued) throw new Error('too many lines are waiting to be written to the log');
     // Copy the bytes, because posting a view would send its whole underlying buffer.
     this.#post(descriptor, new Uint8Array(bytes));
     if (queued > 0 || !this.#finishesWithin(waitMs)) return bytes.length;

@@ -9,7 +9,7 @@ import { webSocketTransport } from './web-socket-transport.ts';
 const blockedMs = 20;
 
 const onePerRequest =
-  'the sockets of a worker belong to one request: create the client in the handler, for each request';
+  'workers cannot share sockets between requests: create the client in the handler, for each request';
 
 /** Each warning is printed only once. */
 const warned = new Set<string>();

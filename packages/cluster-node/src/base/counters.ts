@@ -21,7 +21,7 @@ export const countedBy = {
   changesConflicting: ['kv_changes_total', '', 'conflict'],
   changesUnavailable: ['kv_changes_total', '', 'unavailable'],
   changesUnknown: ['kv_changes_total', '', 'unknown'],
-  readsConfirmed: ['kv_reads_confirmed_total', 'Reads of strong keyspaces that had to confirm a value first.'],
+  readsConfirmed: ['kv_reads_confirmed_total', 'Strong reads that first had to write their value to a majority.'],
   operationsOutbid: [
     'kv_operations_outbid_total',
     'Attempts on keys of strong keyspaces that lost against a higher ballot.',
@@ -51,14 +51,14 @@ export const countedBy = {
   ],
   memoryRefusals: [
     'kv_memory_refusals_total',
-    'Requests refused because the memory for requests or send queues was full. Each is also a busy refusal.',
+    'Requests refused because the memory for requests or send queues was full. Each also counts as a BUSY refusal.',
   ],
   siblingsRefused: ['kv_siblings_refused_total', 'Writes refused because their key had too many siblings.'],
   repairsSent: ['kv_repairs_sent_total', 'Repairs that reads sent to replicas that were behind.'],
   repairsAcknowledged: ['kv_repairs_acknowledged_total', 'Repairs that replicas confirmed.'],
   exchangesConfirmed: [
     'kv_exchanges_total',
-    'Comparisons of hash trees with other owners, by outcome. Each range that a survey finds equal counts as one.',
+    'Comparisons of hash trees with other owners, by outcome. A range whose root hashes match counts as one.',
     'confirmed',
   ],
   exchangesFailed: ['kv_exchanges_total', '', 'failed'],
@@ -81,7 +81,7 @@ export const countedBy = {
   standIns: ['kv_stand_ins_total', 'Reads that asked another replica because one was slow.'],
   standInsRefused: [
     'kv_stand_ins_refused_total',
-    'Slow reads that asked no other replica, because too many reads had done so.',
+    'Slow reads not sent to another replica, because the budget for extra reads was spent.',
   ],
   replicaReads: ['kv_replica_reads_total', 'Reads served as a replica.'],
   replicaWrites: ['kv_replica_writes_total', 'Writes served as a replica.'],
@@ -119,7 +119,7 @@ export const countedBy = {
     'kv_ranges_healed_total',
     'Ranges with corrupted data here that were restored from their other owners.',
   ],
-  framesReceived: ['kv_frames_received_total', 'Frames of nodes and clients.'],
+  framesReceived: ['kv_frames_received_total', 'Frames received from nodes and clients.'],
   framesRefused: ['kv_frames_refused_total', 'Frames that were malformed or not expected.'],
   linksLost: ['kv_links_lost_total', 'Times that a connection to another node broke or could not be opened.'],
 } as const;

@@ -43,7 +43,7 @@ export class Availability {
     if (who === 'home') return this.#whyStandAside();
     if (who === 'another') return 'its data centre has too few live replicas, and another one has enough';
     if (who === 'nobody' && served.isMinority)
-      return health.own.reason ?? 'it hears too few replicas, and too few nodes';
+      return health.own.reason ?? 'it is in contact with too few replicas, and too few nodes';
     return this.#isCutOff() || this.#areMost(this.#ids(), this.#isHealthy) ? health.own.reason : undefined;
   }
 
@@ -120,4 +120,5 @@ export class Availability {
 
 const isOfDisk = (problem: HealthProblem): boolean => problem !== 'no-majority';
 
-const tooFewReplicas = (keyspace: string): string => `it hears too few replicas for most keys of keyspace ${keyspace}`;
+const tooFewReplicas = (keyspace: string): string =>
+  `it is in contact with too few replicas for most keys of keyspace ${keyspace}`;

@@ -100,7 +100,7 @@ export class Replica {
     const isTooOld = (): boolean => compareStamps(id, this.#parts.watermarks.of(recordKey).sealed) <= 0;
     const written = (): void => {
       const made = given();
-      if (made === undefined) throw new TypeError('a decision was made or declined');
+      if (made === undefined) throw new TypeError('a completed write must have a decision');
       this.#observeVersion(made.record.meta);
       this.#parts.longContexts.note(recordKey, made.record.value);
       done(made);

@@ -97,7 +97,7 @@ function validate(
   if (!isInPartition) return refusal('MALFORMED', `the key is not in partition ${partition}`);
   const meta = 'meta' in message ? message.meta : message.type === 'accept' ? recordMetaIn(message.value) : undefined;
   if (meta !== undefined && !(isRecordMeta(meta) && isSiblingSetMeta(meta) === (kind === 'siblings'))) {
-    return refusal('MALFORMED', 'the record meta is not one that this keyspace understands');
+    return refusal('MALFORMED', 'the metadata of the record is not valid for this keyspace');
   }
   if ('ballot' in message && !isPlausibleBallot(message.ballot, hlc.latest)) {
     return refusal('MALFORMED', `the ballot ${message.ballot.counter} is too far ahead of this node's clock`);

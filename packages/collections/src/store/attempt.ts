@@ -217,6 +217,6 @@ function versionOf(entry: Entry<unknown>): string | undefined {
 function checkKeyCount(count: number): void {
   if (count <= maxKeys) return;
   const limit = `a transaction must read and write at most ${maxKeys - 1} records, index entries, counters and jobs`;
-  const others = "a job's id and an idempotency key count too, and each queue up to twice";
+  const others = "a job's id and an idempotency key count as one each, and each queue as up to two";
   throw new CollectionError('TOO_LARGE', `${limit} (${others}): split it into smaller ones`);
 }

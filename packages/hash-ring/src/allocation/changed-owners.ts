@@ -29,7 +29,7 @@ export function* changedOwners(
   random: RandomSequence,
 ): Generator<void, Int32Array, void> {
   const before = goals.before;
-  if (before === undefined) throw new TypeError('a change needs the owners before it');
+  if (before === undefined) throw new TypeError('a change of the ring needs the previous owners');
   const isJoin = before.forced === 0 && before.gains.includes(1);
   let best = yield* searched(goals, before, rule, random);
   const mayImprove = isJoin && toOthers(best) <= toOthersByChance;

@@ -47,7 +47,7 @@ function codecOf({ compression, level }: WorkerSettings): Codec {
 /** A worker's entry point calls this once. */
 export function serveJobs(execute: (job: Job, ports: JobPorts) => Promise<JobResult>): void {
   const port = parentPort;
-  if (port === null) throw new Error('jobs are served by worker threads, this is the main thread');
+  if (port === null) throw new Error('jobs must be served by a worker thread, but this is the main thread');
   // A flush returns its slabs, so the pool grows only to the size of the largest memtable.
   // A frame lies in one slab. In smaller slabs, large groups would leave up to half of the memory unused.
   const pool = new SlabPool(2 * GROUP_BYTES, Infinity);

@@ -278,7 +278,7 @@ export abstract class QuorumRead<Mark, Found extends object, Hint = never> {
     };
     const receipt = this.ledger.receipt({ mode, got: reachable ?? Math.min(got, needed) }, repairs);
     if (outcome !== 'found') return { type: 'answer', result: { outcome, receipt } };
-    if (found === undefined) throw new TypeError('a found read has a value');
+    if (found === undefined) throw new TypeError('a read with the outcome found must have a value');
     return { type: 'answer', result: { outcome, ...found, receipt } };
   }
 }

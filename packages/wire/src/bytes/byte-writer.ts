@@ -54,7 +54,7 @@ export class ByteWriter {
    */
   hasTrailing<T>(value: T | undefined): value is T {
     if (value === undefined) this.#omittedAt = this.#at;
-    else if (this.#omittedAt === this.#at) throw malformed('needed the optional field before this one, got none');
+    else if (this.#omittedAt === this.#at) throw malformed('the optional field before this one must be present too');
     return value !== undefined;
   }
 

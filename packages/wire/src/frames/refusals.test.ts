@@ -144,7 +144,7 @@ describe('decoding refuses', () => {
     ['MALFORMED', 'needed a frame of 35 bytes after its length, got 36', Uint8Array.of(...frame, 0)],
     [
       'MALFORMED',
-      'get: needed the end, got 1 more bytes',
+      'get: expected the end, got 1 more bytes',
       Uint8Array.of(0, 0, 0, 40, ...frame.subarray(4), 0, 0, 0, 9, 0),
     ],
     ['MALFORMED', 'get.maxBytes: needed 4 more bytes, got 1', Uint8Array.of(0, 0, 0, 36, ...frame.subarray(4), 0)],

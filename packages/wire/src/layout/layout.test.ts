@@ -72,7 +72,7 @@ describe('UUIDs', () => {
     const text = '00112233-4455-6677-8899-aabbccddeeff';
     expect(Buffer.from(uuidToBytes(text)).toString('hex')).toBe(text.replaceAll('-', ''));
     expect(uuidFromBytes(uuidToBytes(text))).toBe(text);
-    expect(() => uuidFromBytes(new Uint8Array(17))).toThrow('needed the end, got 1 more bytes');
+    expect(() => uuidFromBytes(new Uint8Array(17))).toThrow('expected the end, got 1 more bytes');
     expect(() => uuidToBytes('00112233-4455-6677-8899-aabbccddeefg')).toThrow('needed lowercase hexadecimal digits');
   });
 });

@@ -44,5 +44,5 @@ export function decode<T>(layout: Layout<T>, bytes: Uint8Array): T {
 
 /** Refuses trailing bytes: a peer that decodes and encodes again would drop them. */
 export function checkEnd(reader: ByteReader): void {
-  if (reader.remaining > 0) throw malformed(`needed the end, got ${reader.remaining} more bytes`);
+  if (reader.remaining > 0) throw malformed(`expected the end, got ${reader.remaining} more bytes`);
 }

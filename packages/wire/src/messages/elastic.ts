@@ -119,6 +119,8 @@ export function checkElastic({ moving, leaving, ringBefore }: Elastic, partition
   const partition = moving.find((range) => range.partition >= partitions)?.partition;
   if (partition !== undefined) throw malformed(`needed one of ${partitions} partitions, got ${partition}`);
   if (ringBefore.length !== 0 && ringBefore.length !== partitions) {
-    throw malformed(`needed no ring before or one of ${partitions} partitions, got ${ringBefore.length} owners`);
+    throw malformed(
+      `needed a previous ring that is empty or has ${partitions} partitions, got ${ringBefore.length} owners`,
+    );
   }
 }

@@ -192,9 +192,9 @@ function checkedCount(count: number): number {
 
 function checkedEnd(end: number): number {
   if (end >= ends.applied && end <= ends.addedAs) return end;
-  throw malformed(`needed the end of an operation, 1 to 6, got ${end}`);
+  throw malformed(`needed the outcome code of an operation, 1 to 6, got ${end}`);
 }
 
 function unknownActor(number: number): Error {
-  return malformed(`needed an actor that came before, or the next one, got number ${number}`);
+  return malformed(`needed the number of an actor listed earlier, or the next unused number, got number ${number}`);
 }

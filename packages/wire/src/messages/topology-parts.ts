@@ -80,7 +80,7 @@ const written = new WeakMap<object, Uint8Array>();
 export const topologyParts: Layout<TopologyParts> = {
   minSize: 0,
   write(writer, value) {
-    if (!isForMembers) throw malformed('a client writes no topology');
+    if (!isForMembers) throw malformed('a client must not encode a topology');
     for (const { tag, bytes } of encodedParts(value)) {
       writer.u8(tag);
       writer.u32(bytes.length);

@@ -177,7 +177,7 @@ describe('record meta', () => {
     for (const bad of [new Uint8Array(0), bytes.with(0, 0), bytes.with(1, 6), bytes.subarray(0, -1)]) {
       expect(() => decodeRecordMeta(bad)).toThrow(expect.objectContaining(damaged) as Error);
     }
-    expect(() => decodeRecordMeta(Uint8Array.of(...bytes, 0))).toThrow('needed the end, got 1 more bytes');
+    expect(() => decodeRecordMeta(Uint8Array.of(...bytes, 0))).toThrow('expected the end, got 1 more bytes');
     expect(() => compareMetaVersions(bytes, bytes.subarray(0, 25))).toThrow('26 bytes, got 25 bytes');
   });
 

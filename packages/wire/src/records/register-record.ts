@@ -122,7 +122,7 @@ function readShortMeta(from: ByteReader): RegisterMeta {
   const meta: Draft<RegisterMeta> = { version: its, deleted: content === contents.deletion };
   if (content === contents.intent) meta.hasIntent = true;
   const held = from.u8();
-  if (held > ballots.two) throw malformed(`needed to know which ballots follow, 0 to 4, got ${held}`);
+  if (held > ballots.two) throw malformed(`needed a code from 0 to 4 that says which ballots follow, got ${held}`);
   if (held === ballots.none) return meta;
   const first = readBallot(from);
   if (held !== ballots.promised) meta.accepted = first;

@@ -144,7 +144,7 @@ describe('a record of siblings', () => {
     expect(() => decodeSiblings({ ...record, value: record.value.with(0, 3) })).toThrow('got layout 3');
     expect(() => encodeSiblings(noSiblings)).toThrow('remembers its last write');
     const dangling = { ...first, context: new Map([[actors[0], 3]]) };
-    expect(() => encodeSiblings(dangling)).toThrow('dots that the context covers');
+    expect(() => encodeSiblings(dangling)).toThrow('siblings whose writes the context includes');
     const doubled = { ...first, siblings: [...first.siblings, ...first.siblings] };
     expect(() => encodeSiblings(doubled)).toThrow('writes must be in ascending order');
   });

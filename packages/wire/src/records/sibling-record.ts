@@ -171,7 +171,7 @@ function checkOrder({ context, siblings, writes }: Omit<Head, 'layout'>): void {
     dots.forEach((dot, index) => {
       const known = context[dot.actorIndex]?.counter ?? 0;
       if (dot.counter < 1 || dot.counter > known)
-        throw malformed('needed dots that the context covers, got another one');
+        throw malformed('needed siblings whose writes the context includes, got one outside the context');
       const before = dots[index - 1];
       if (before !== undefined && compareWrites(before, dot) >= 0) throw malformed('writes must be in ascending order');
     });

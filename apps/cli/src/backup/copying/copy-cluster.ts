@@ -84,7 +84,7 @@ export async function copyCluster(endpoint: Endpoint, target: Target, options: C
         if (failed === undefined || restarts.get(failed.id) === maxRestarts) throw error;
         restarts.set(failed.id, (restarts.get(failed.id) ?? 0) + 1);
         interrupted?.(
-          `${(error as Error).message}; the backup waits for ${failed.name}, begins again, and keeps its files`,
+          `${(error as Error).message}; the backup waits for ${failed.name}, begins again, and keeps the files already copied`,
         );
         await waitForReturn(asked, failed, returnMs, stopped);
         // If only the network failed, the member still has the old copy, and would refuse a new one.

@@ -88,7 +88,9 @@ it.each([
 it('damaged backups do not count, and stay until enough newer ones are good', async () => {
   for (const name of ['a', 'b']) await backUp(name);
   rmSync(fileOf('b', 'manifest.db'));
-  expect(await backUp('c', '--keep', '2')).toContain('backup b is corrupted, and does not count for --keep');
+  expect(await backUp('c', '--keep', '2')).toContain(
+    'backup b is corrupted, so it is not one of the backups that --keep retains',
+  );
   expect(names()).toEqual(['a', 'b', 'c']);
   await backUp('d', '--keep', '2');
   expect(names()).toEqual(['c', 'd']);

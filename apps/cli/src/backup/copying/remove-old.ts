@@ -129,7 +129,7 @@ async function chooseOld(
     if (keyspaces.some((keyspace) => document.uncovered?.includes(keyspace.name))) continue;
     const damage = await verified.damageOfBackup(document, stopped);
     if (damage === undefined) missing -= 1;
-    else warnings.push(`backup ${name} is corrupted, and does not count for --keep: ${damage}`);
+    else warnings.push(`backup ${name} is corrupted, so it is not one of the backups that --keep retains: ${damage}`);
   }
   return { old: [], warnings };
 }

@@ -165,7 +165,10 @@ export class LogFollower {
       some.filter((each) => each.dataCentre === centre.name).length;
     // A witness that is down must not stop the log of the other keyspaces.
     if (more.length > 0 && countThere(present) < countThere(this.members)) throw tooFewIn(centre.name, absent, more);
-    throw new CommandError(`${centre.name} covers other keyspaces than in backup ${this.name}`, 'UNKNOWN_BACKUP');
+    throw new CommandError(
+      `the set of keyspaces that ${centre.name} can back up has changed since backup ${this.name}`,
+      'UNKNOWN_BACKUP',
+    );
   }
 
   async #copyFrom(endpoint: Endpoint, member: Member, segments: readonly LogSegment[]): Promise<void> {

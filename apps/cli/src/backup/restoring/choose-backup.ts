@@ -94,7 +94,7 @@ export async function chooseBackup(target: Target, name: string | undefined, at:
   if (hiding.length > 0) {
     const moment = best.indexDamage === undefined ? '' : ` --at ${best.created.toISOString()}`;
     const choice = `To restore the data of ${best.latest.toISOString()}, add --name ${best.name}${moment}`;
-    const reason = `nothing is restored, because a corrupted file may hide later data. ${choice}`;
+    const reason = `nothing is restored, because later data may exist, but a corrupted file makes it unreadable. ${choice}`;
     throw new CommandError([...hiding, reason].join('\n'), 'BACKUP_DAMAGED');
   }
   const backup = asOf(best, at ?? best.latest);

@@ -112,8 +112,8 @@ export class LiveKeys {
   #checkAge(): void {
     if (this.#latestMs() - this.#earliestMs <= maxVersionAgeMs) return;
     const minutes = Math.floor((maxVersionAgeMs - 2 * this.#options.clockSpreadMs) / 60_000);
-    const problem = `the restore stopped after ${minutes} minutes, because it could soon miss that a key was deleted meanwhile`;
-    const remedy = 'a second run goes on; if that run restores no key, use a longer --prefix, or --as NAME';
+    const problem = `the restore stopped after ${minutes} minutes, because a longer run could bring back keys that were deleted meanwhile`;
+    const remedy = 'run it again to continue; if that run restores no key, use a longer --prefix, or --as NAME';
     throw new CommandError(`${problem}: ${remedy}`, 'RESTORE_TOO_LONG');
   }
 

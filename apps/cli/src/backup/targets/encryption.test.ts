@@ -85,8 +85,8 @@ it('a wrong key names the backups that it does open', async () => {
   await backUp('--name', 'c', '--encrypt-to', current.publicKey);
   for (const run of [restoreFrom, verify]) {
     for (const named of [[], ['--name', 'c']])
-      await expect(run('--key-file', old.file, ...named)).rejects.toThrow('opens b, a: choose one with --name');
-    await expect(run('--key-file', unused.file)).rejects.toThrow(`opens no backup in ${folder}`);
+      await expect(run('--key-file', old.file, ...named)).rejects.toThrow('can decrypt b, a: choose one with --name');
+    await expect(run('--key-file', unused.file)).rejects.toThrow(`cannot decrypt any backup in ${folder}`);
     await run('--key-file', old.file, '--name', 'b');
   }
 });

@@ -97,8 +97,8 @@ export class PrivateKeys {
     const opened = (await readAll(target)).filter((backup) => this.#opens(backup));
     const choice =
       opened.length === 0
-        ? `${this.#path} opens no backup in ${target.name}`
-        : `${this.#path} opens ${describeNames(opened)}: choose one with --name`;
+        ? `${this.#path} cannot decrypt any backup in ${target.name}`
+        : `${this.#path} can decrypt ${describeNames(opened)}: choose one with --name`;
     throw new CommandError([...reasons, choice].join('\n'), 'WRONG_BACKUP_KEY');
   }
 

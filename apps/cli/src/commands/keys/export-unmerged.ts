@@ -47,7 +47,7 @@ export async function run({ options, args: [folder = ''], kv }: Invocation<Optio
       for await (const key of result === undefined ? storedKeys(from) : unmergedKeys(files, id)) {
         const values = (await storedValuesOf(from, key)).map((value) => ({ ...value, expiresAt: value.deadline }));
         if (values.length > 0) yield exportLine(key, values);
-        else warn(`${keyMembers(key)} has no line: its last write is a deletion, or has expired`);
+        else warn(`${keyMembers(key)} is not exported: its last write is a deletion, or has expired`);
       }
     }
   }

@@ -62,7 +62,7 @@ describe.each(['default', 'strong', 'siblings'])('in keyspace %s', (name) => {
   it('--last-wins keeps the last of several records with one key, and says so', async () => {
     const rows = Array.from({ length: 20 }, (_, index) => `same,${index}`);
     const { err } = await shell(`import - --key id --last-wins -k ${name}`, { input: ['id,n', ...rows].join('\n') });
-    expect(err).toBe('line 3 and 18 more: an earlier record has the same key, and the last one counts\n');
+    expect(err).toBe('line 3 and 18 more: an earlier record has the same key, and the last one is kept\n');
     expect((await shell(`get same -k ${name}`)).out).toBe('{"id":"same","n":"19"}');
   });
 });
@@ -169,7 +169,7 @@ it('imports several files in their order, and names the file in each message', a
   const { code, err } = await shell(`import ${first} ${second} ${first} --key a --key b --prefix files/ --last-wins`);
   expect([code, ...err.split('\n')]).toEqual([
     1,
-    `${second}: line 2: an earlier record has the same key, and the last one counts`,
+    `${second}: line 2: an earlier record has the same key, and the last one is kept`,
     `${second}: line 3: the record has no field "b": it has "a"`,
     `imported 3 records into keyspace default, including all before line 3 of ${second}. It is safe to run the import again`,
     '',

@@ -8,7 +8,7 @@ const meanings = {
   'end-mark': 'the line marks the end of the data, and is skipped',
   expired: 'the deadline has passed, and the record is skipped',
   list: 'the records are the items of a list, and the rest of the object is skipped',
-  'repeated-key': 'an earlier record has the same key, and the last one counts',
+  'repeated-key': 'an earlier record has the same key, and the last one is kept',
   'unchecked-key': 'only the first million keys are remembered, so a repetition of this key would replace its value',
   'padded-key': 'the key begins or ends with white space, which is kept',
   'total-row': 'the row looks like a total, and is stored like the others',

@@ -19,7 +19,7 @@ export function Erasure({ erasure }: Pick<Status, 'erasure'>): VNode | null {
           <Facts of={{ 'Erased up to': moment }} />
         </div>
         <p class="muted">
-          {pass === undefined ? schedule : `A pass is at ${formatShare(pass.share)}.`}
+          {pass === undefined ? schedule : `The current erasure is at ${formatShare(pass.share)}.`}
           {heldBy.map(({ member, message }) => ` It waits for ${member}. ${asSentence(message)}`)}
         </p>
       </div>

@@ -65,7 +65,7 @@ function HotKeys({ activity }: { readonly activity: ClusterActivity }): VNode {
     <Card title="Hot keys" aside="last five seconds, estimated">
       {hotKeys.length === 0 ? (
         <Empty icon="keys" title="No hot key">
-          {total.perSecond === 0 ? 'There are no requests.' : 'No key gets many of the requests.'}
+          {total.perSecond === 0 ? 'There are no requests.' : 'No key gets a large share of the requests.'}
         </Empty>
       ) : (
         <table>

@@ -194,7 +194,7 @@ function withoutRoute(app: HttpApp, method: string, path: string): Response {
     app.router.match(other, path)[0].some(([[, route]]) => route.method === other),
   );
   if (allowed.length === 0) {
-    return new Problem('NOT_FOUND', 'there is nothing at this path; GET / names what there is').toResponse();
+    return new Problem('NOT_FOUND', 'there is nothing at this path; GET / lists the main paths').toResponse();
   }
   const allow = [...allowed.flatMap((other) => (other === 'GET' ? ['GET', 'HEAD'] : [other])), 'OPTIONS'].join(', ');
   if (method === 'OPTIONS') return new Response(null, { status: 204, headers: { allow } });

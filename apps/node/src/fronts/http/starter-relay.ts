@@ -20,7 +20,7 @@ export function relayToStarter(starter: string): MiddlewareHandler {
     // The starter accepts requests only from the origins of its nodes.
     const headers = { origin: `http://127.0.0.1:${env.incoming.socket.localPort}` };
     const answer = await fetch(`${starter}/${button}`, { method, headers }).catch((cause: unknown) => {
-      throw new Problem('NOT_READY', 'the starter does not answer', { cause });
+      throw new Problem('NOT_READY', 'the kv start process does not answer', { cause });
     });
     return new Response(await answer.text(), {
       status: answer.status,

@@ -130,5 +130,5 @@ it('a write that ends twice is noticed', async () => {
   const { add, inFlight } = setUp();
   await add('write', 1);
   inFlight[0]!.answer(100);
-  expect(() => inFlight[0]!.answer(100)).toThrow('the sums of a link');
+  expect(() => inFlight[0]!.answer(100)).toThrow('the byte counters of a link');
 });

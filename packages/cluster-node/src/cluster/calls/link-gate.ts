@@ -202,6 +202,6 @@ export class LinkGate {
       kinds.every((kind) => this.#lanes[kind].reservedBytes >= 0) &&
       this.#unsentBytes <= hint.reservedBytes &&
       (write.waiting.size === 0) === (this.#waitingWriteBytes === 0);
-    if (!isSound) throw new Error('the sums of a link between data centres are wrong');
+    if (!isSound) throw new Error('the byte counters of a link between data centres are inconsistent');
   }
 }

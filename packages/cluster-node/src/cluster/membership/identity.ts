@@ -83,5 +83,5 @@ export function ownerRecord({ nodeId }: Identity): BatchOperation {
 export function checkSame(what: string, expected: string, got: string): void {
   if (got === expected) return;
   const found = `the data directory belongs to ${what} ${got}, not to ${expected}`;
-  throw new ClusterNodeError('IDENTITY_MISMATCH', `${found}: name the directory of this node`);
+  throw new ClusterNodeError('IDENTITY_MISMATCH', `${found}: start this node with its own data directory`);
 }

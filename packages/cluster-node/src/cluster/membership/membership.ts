@@ -217,7 +217,7 @@ export class Membership {
   receiveIncarnations(from: string, message: IncarnationReport): void {
     const { incarnations, fatal, self } = this.#parts;
     if (incarnations.receive(from, message)) return this.#check.advance();
-    fatal(folderBehind(`others have heard of later writes of node ${self} than its data directory holds`));
+    fatal(folderBehind(`other nodes have seen later writes of node ${self} than its data directory holds`));
   }
 
   /** Called when the link to a member is lost or cannot be opened. */

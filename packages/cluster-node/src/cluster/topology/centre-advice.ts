@@ -110,7 +110,7 @@ function moveWarnings(state: TopologyState, dataCentre: string | undefined): str
 /** @param present the keyspace's present replicas, as `--replicas` takes them */
 export function howToExtend(dataCentre: string, keyspace: string, present: string): string {
   const command = `kv keyspace change ${keyspace} --replicas ${present},${dataCentre}=${usualCopies}`;
-  return `a keyspace that counts its replicas by data centre has none in ${dataCentre} until you extend it. When the servers there have joined, run for example: ${command}`;
+  return `a keyspace that sets its replicas per data centre has none in ${dataCentre} until you extend it. When the servers there have joined, run for example: ${command}`;
 }
 
 /** Returns a warning for each data centre of these members whose name differs from this one only in letter case. */

@@ -188,7 +188,7 @@ function problemsOf(requested: NamedKeyspace, state: TopologyState): string[] {
   const members = stayingOwners(state);
   const problems = keyspaceProblems(requested, members);
   const hasUncounted = problems.length > 0 && members.length < state.members.length;
-  return hasUncounted ? [...problems, 'servers that hold no data yet, or are leaving, do not count'] : problems;
+  return hasUncounted ? [...problems, 'servers that hold no data yet, or are leaving, cannot take replicas'] : problems;
 }
 
 /** The mode and the conflict rule of a keyspace cannot change, because its data depends on them. */

@@ -73,7 +73,7 @@ function settingProblems({
   if (strong && conflict === 'siblings') problems.push(`keyspace ${name} is strong, so it must not have siblings`);
   if (sloppy === true && ownersOnly({ mode, conflict })) {
     problems.push(
-      `keyspace ${name} ${strong ? 'is strong' : 'has siblings'}, so it must not be sloppy: only the owners of a key count`,
+      `keyspace ${name} ${strong ? 'is strong' : 'has siblings'}, so it must not be sloppy: only the owners of a key may form its quorum`,
     );
   }
   for (const level of [levels.readLevel, levels.writeLevel]) {

@@ -114,7 +114,7 @@ export class PartitionPlans {
     if (kind === 'siblings' && request.sloppy === true) {
       throw new RequestError(
         'NOT_SUPPORTED',
-        `keyspace ${keyspace.name} has siblings, so only owners of a key count: a request cannot be sloppy`,
+        `keyspace ${keyspace.name} has siblings, so only the owners of a key may form its quorum: a request cannot be sloppy`,
       );
     }
     const sloppy = kind === 'plain' && (request.sloppy ?? keyspace.sloppy);

@@ -214,7 +214,8 @@ export class Entrance {
   serve(message: Message, call: ClientCall): void {
     this.authorize(call.caller, call.keyspace, message);
     const handle = this.#handle;
-    if (handle === undefined) throw new RequestError('NOT_SUPPORTED', 'this node serves no messages');
+    if (handle === undefined)
+      throw new RequestError('NOT_SUPPORTED', 'this node has no handler for messages of the binary protocol');
     const { caller, client, keyspace, epoch, timeoutMs, maxWaitMs, traceparent, arrivedAt, canFailOver } = call;
     this.#inTurn<Waitable, Message>(
       clientRequest(message.type).work?.(message, this.#idOf(keyspace)),

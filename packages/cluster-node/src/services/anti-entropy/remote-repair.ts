@@ -79,7 +79,7 @@ export class RemoteRepair {
     const reply = (isHeld: boolean): Message => ({ type: 'record-offer-reply', isHeld });
     if (source !== undefined) {
       if (!ownersIn(topology(), recordKey).includes(source))
-        return refusal('NOT_AN_OWNER', 'the source is not an owner');
+        return refusal('NOT_AN_OWNER', 'the node to copy from is not an owner of the range');
       // A frame may have no deadline, but the offer that is passed on needs one.
       const deadline = Math.min(until, clock.monotonicMs() + maxTimeoutMs);
       return reply(await this.#obtain({ recordKey, version, source, watermark, deadline }));

@@ -191,7 +191,8 @@ export class DamageRepair implements Service {
       if (!this.#isStrong(range)) continue;
       // The seal must be durable before damaged promises are removed.
       const isDurable = await new Promise<boolean>((done) => watermarks.seal(range, ceiling.seal, done));
-      if (!isDurable) throw new StorageError('IO_ERROR', 'the seal could not be stored');
+      if (!isDurable)
+        throw new StorageError('IO_ERROR', 'the watermark that refuses older ballots could not be written to disk');
     }
     checkUnsplit();
     try {

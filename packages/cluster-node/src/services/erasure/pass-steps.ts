@@ -156,7 +156,8 @@ export class PassSteps {
     // After the rewrite, no member may take a value for live whose bytes are gone, even if it restarts with its clock set back.
     certain.advanceTo(certainMs);
     if (certain.storedMs < certainMs) await certain.persist();
-    if (certain.storedMs < certainMs) return [waiting('clock', 'the node has not stored the time yet')];
+    if (certain.storedMs < certainMs)
+      return [waiting('clock', 'the node has not yet written the expiry time of this erasure to disk')];
     const expired = (this.#expired ??= new ExpiredValues(this.#parts, this.pass));
     await expired.sweep(this);
     const { size } = expired.rangesLeft;

@@ -57,7 +57,10 @@ export function* withoutCentres(
   const alive = lost.find(({ id }) => answers(stateOf(id)));
   if (alive !== undefined) {
     const found = `${alive.name} in ${alive.dataCentre} answers`;
-    throw new RequestError('MEMBER_ALIVE', `${found}: stop all nodes there, and wait until the status calls them down`);
+    throw new RequestError(
+      'MEMBER_ALIVE',
+      `${found}: stop all nodes there, and wait until kv status shows them as down`,
+    );
   }
   if (lost.length === 0 && !dataCentres.some((name) => hasCountFor(state, name))) {
     checkNoneIsDark(state, dataCentres, stateOf);

@@ -282,7 +282,7 @@ export class RangeCopy {
     this.#check();
     const place = { ...this.#step.range, key };
     const isTaken = await records.takeFromDropped(place, accepted, decodeRegisterValue(value));
-    if (!isTaken) throw new Interrupted('the owners that stay could not agree on the value of a strong key');
+    if (!isTaken) throw new Interrupted('the remaining owners could not agree on the value of a strong key');
   }
 
   /**

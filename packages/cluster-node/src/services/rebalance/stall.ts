@@ -46,7 +46,7 @@ export function explainStall(topology: PlacedTopology, facts: StallFacts): strin
     const advice = `${remedyFor([{ id, name }], healthOf)}, or remove it`;
     return `${name} may still keep hints for other nodes, and does not answer: ${advice}`;
   }
-  if (state.voters.includes(id)) return `${name} is a voter, and too few other nodes answer to take its vote`;
+  if (state.voters.includes(id)) return `${name} is a voter, and too few other nodes answer to replace it as a voter`;
   const hints = `${name} is still handing over the hints that it keeps for other nodes`;
   if (state.journals === undefined) return hints;
   const silent = members.filter((member) => !isUp(member.id)).map((member) => member.name);

@@ -195,7 +195,7 @@ export class JournalHandover implements Service {
       if (failure !== undefined || last === undefined) return failure;
       after = last.position;
     }
-    return { reason: 'the keeper has changed' };
+    return { reason: 'another node now keeps the journal' };
   }
 
   async #send(
@@ -204,7 +204,7 @@ export class JournalHandover implements Service {
     page: Page,
   ): Promise<Failure | undefined> {
     const message = { type: 'keep-journal', member, since, ...page } as const;
-    let reason = 'the keeper is down';
+    let reason = 'the node that keeps the journal is down';
     const reply = await askMember(this.#parts, keeper, keyspaceId, message, storeMs, (code) => (reason = code));
     return reply === undefined ? { reason, disk: reason === 'DISK_FULL' ? 'keeper' : undefined } : undefined;
   }

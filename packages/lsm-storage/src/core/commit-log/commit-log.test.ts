@@ -31,7 +31,9 @@ describe('commit log', () => {
     const calls: string[] = [];
     disk.observe(({ operation, path }) => void calls.push(`${operation} ${path}`));
     const logged = new LoggedMemtable(disk);
-    expect(await codeOf(() => logged.append(put('a')))).toMatchObject({ message: 'no segment was begun' });
+    expect(await codeOf(() => logged.append(put('a')))).toMatchObject({
+      message: 'the commit log has no open segment',
+    });
     expect(calls).toEqual([]);
     await logged.begin();
     const path = segmentFileName(1);

@@ -175,7 +175,7 @@ export class CommitLog {
    */
   async append(group: LoggedGroup): Promise<void> {
     const active = this.#active;
-    if (active === undefined) throw new Error('no segment was begun');
+    if (active === undefined) throw new Error('the commit log has no open segment');
     const { firstSequence, entries } = group;
     const place = { segment: active.number, position: active.bytes, firstSequence, entries };
     const bytes = finishGroup(group.parts, place);

@@ -53,7 +53,7 @@ const MAX_BODY_BYTES: number = GROUP_BYTES + MAX_BATCH_BYTES + MAX_VALUE_BYTES +
 /** Writes the frame header into the room at the start of the first part. Returns the size of the frame. */
 export function finishGroup(parts: readonly Uint8Array[], place: FramePlace): number {
   const [first, ...rest] = parts;
-  if (first === undefined) throw new Error('a group has at least one part');
+  if (first === undefined) throw new Error('a group of writes must have at least one part');
   const body = [first.subarray(FRAME_HEADER_BYTES), ...rest];
   const checksum = checksumOfParts(place.segment, place.position, body);
   let bodyLength = 0;

@@ -43,7 +43,7 @@ export function readValue(
 /** Returns the value file that a pointer refers to. */
 export function valueFileOf({ file: number }: ValuePointer, version: StoreVersion): ValueFile {
   const file = version.valueFiles.get(number);
-  if (file === undefined) throw new Error(`value file ${number} is not part of the version`);
+  if (file === undefined) throw new Error(`value file ${number} is not among the live files of the store`);
   return file;
 }
 

@@ -274,7 +274,7 @@ class LogReplay {
       throw new CorruptionError(file, end.position, what);
     }
     if (end.position === 0 && number === this.#position.oldestSegment && this.#position.flushedSequence > 0) {
-      throw new CorruptionError(file, 0, `${end.what}, in a segment that the manifest knows`);
+      throw new CorruptionError(file, 0, `${end.what}, in a segment that the manifest records as written`);
     }
   }
 

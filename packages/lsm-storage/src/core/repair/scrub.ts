@@ -109,7 +109,11 @@ export class Scrub {
       const end = await readSegment(queuedPrefix(file, bytes, this.#reader), number, () => undefined);
       const intact = end.kind === 'complete' ? end.bytes : end.position;
       if (intact >= bytes) return;
-      throw new CorruptionError(file.path, intact, end.kind === 'broken' ? end.what : 'the end of the segment is gone');
+      throw new CorruptionError(
+        file.path,
+        intact,
+        end.kind === 'broken' ? end.what : 'the end of the log segment is missing',
+      );
     });
   }
 

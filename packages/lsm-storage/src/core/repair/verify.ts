@@ -154,6 +154,10 @@ function verifySegment(fileSystem: FileSystem, { number, bytes }: Segment, pace:
     const end = await readSegment(pacedReads(file, pace), number, () => undefined);
     const intact = end.kind === 'complete' ? end.bytes : end.position;
     if (intact >= bytes) return;
-    throw new CorruptionError(file.path, intact, end.kind === 'broken' ? end.what : 'the end of the segment is gone');
+    throw new CorruptionError(
+      file.path,
+      intact,
+      end.kind === 'broken' ? end.what : 'the end of the log segment is missing',
+    );
   });
 }

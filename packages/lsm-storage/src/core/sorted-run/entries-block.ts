@@ -283,7 +283,7 @@ export class EntriesBlock {
     let last = start - 1;
     for (let at = this.#end; at < end; at += wide ? 4 : 2) {
       const offset = wide ? readU32(raw, at) : (raw[at] as number) | ((raw[at + 1] as number) << 8);
-      if (offset <= last) this.#malformed('entries do not follow one another');
+      if (offset <= last) this.#malformed('the offsets of the entries do not ascend');
       last = offset;
     }
     if (this.#offset(0) !== start || last >= this.#end) this.#malformed('entries lie outside their block');

@@ -60,7 +60,11 @@ export async function readRanges(file: BlockFile, codec: Codec): Promise<StoredR
     throw new CorruptionError(file.path, entriesEnd, what);
   }
   if (windows.length !== (file.version === FRAGMENT_VERSION ? 1 : 0)) {
-    throw new CorruptionError(file.path, entriesEnd, `a file of its version cannot have ${windows.length} windows`);
+    throw new CorruptionError(
+      file.path,
+      entriesEnd,
+      `a file of this format version cannot have ${windows.length} windows`,
+    );
   }
   return { ranges, window: windows[0] };
 }

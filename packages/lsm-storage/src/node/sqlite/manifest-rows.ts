@@ -123,6 +123,6 @@ function assertNumbers(what: string, row: object): void {
 
 /** Converts a `Buffer` from SQLite to a plain `Uint8Array` without copying, so that V8 sees only one array type in the readers. */
 function plain(bytes: Uint8Array): Uint8Array {
-  if (!(bytes instanceof Uint8Array)) throw corrupt('a row lacks bytes');
+  if (!(bytes instanceof Uint8Array)) throw corrupt('a column of a row does not hold the expected bytes');
   return new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length);
 }

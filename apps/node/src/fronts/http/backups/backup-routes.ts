@@ -51,7 +51,7 @@ const verifyRequestSchema = z.strictObject({
   skip: z
     .array(z.string())
     .optional()
-    .meta({ description: 'Files that need no check. Only the list in the first request is used.' }),
+    .meta({ description: 'Files to skip in the verification. Only the list in the first request is used.' }),
   bytesPerSecond: z
     .number()
     .int()
@@ -220,7 +220,7 @@ export function addBackupRoutes(
   const describeStored = describeBackup(
     'reportBackup',
     'Reports that the backup is stored and verified',
-    { 204: { description: 'The metric kv_backup_age_seconds counts from this moment.' } },
+    { 204: { description: 'The metric kv_backup_age_seconds measures the time since this moment.' } },
     [momentParameter],
   );
   app.post(`${path}/stored`, describeRoute(describeStored), async (context) => {

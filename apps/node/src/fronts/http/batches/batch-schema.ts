@@ -26,7 +26,7 @@ const target = {
     .optional()
     .meta({
       description:
-        'If true, fallbacks may count in place of owners that are down. Default: as the keyspace says. Not `true` in ' +
+        'If true, fallbacks count towards the quorum for owners that are down. Default: as the keyspace says. Not `true` in ' +
         'strong keyspaces and those with siblings.',
     }),
 };

@@ -17,9 +17,12 @@ const count = z.number().int().nonnegative();
 export const scrubStatusSchema = z
   .object({
     ageMs: count.meta({
-      description: 'Since the last whole pass ended; before the first one, since the node started.',
+      description:
+        'Time since the node last finished verifying all its files, or since its start if it has not yet done so.',
     }),
-    intervalMs: count.optional().meta({ description: 'Absent if passes run only on request.' }),
+    intervalMs: count
+      .optional()
+      .meta({ description: 'How often the node verifies all its files. Absent if it does so only on request.' }),
     bytesLeft: count
       .optional()
       .meta({ description: 'The bytes that the current pass has yet to read. Absent between passes.' }),
@@ -87,7 +90,10 @@ export function addDiskRoutes(app: Hono<{ Bindings: HttpBindings }>, { member }:
       summary: 'How much more data each node can take',
       operationId: 'getRoom',
       tags: ['cluster'],
-      responses: { 200: jsonAnswer('The headroom of each node.', roomSchema), ...problemResponses([400, 503]) },
+      responses: {
+        200: jsonAnswer('The bytes that each node can still take.', roomSchema),
+        ...problemResponses([400, 503]),
+      },
     }),
     async (context) => {
       readParameters(context.env.incoming, []);

@@ -23,7 +23,9 @@ export const erasureSchema = z
     }),
     completedId: count.meta({ description: 'The id of the last completed pass, or 0.' }),
     bytesWritten: count.optional().meta({ description: 'The bytes that all nodes wrote in that pass.' }),
-    withinMs: count.optional().meta({ description: 'The limit of this node. Absent if passes run only on request.' }),
+    withinMs: count
+      .optional()
+      .meta({ description: 'The `--erase-within` time of this node. Absent if passes run only on request.' }),
     isOverdue: z.boolean().meta({ description: 'True if the files may hold deleted values older than the limit.' }),
     pass: z
       .object({
@@ -43,7 +45,7 @@ export const erasureSchema = z
 
 export const erasureRequestSchema = erasureSchema.extend({
   requestId: count.meta({
-    description: 'The request is served once `completedId` has reached this number, on any node.',
+    description: 'The requested erasure is complete once `completedId` has reached this number, on any node.',
   }),
 });
 

@@ -12,7 +12,7 @@ export function addFoundingRoute(app: Hono<{ Bindings: HttpBindings }>, view: ()
     describeRoute({
       summary: 'The bootstrap state of this node',
       description:
-        'A node waits if it has a ticket and no bootstrap id. This path answers even before the node is ready.',
+        'A node with a ticket and no bootstrap id is still waiting for the other initial nodes. This path answers even before the node is ready.',
       operationId: 'getFounding',
       tags: ['cluster'],
       responses: {

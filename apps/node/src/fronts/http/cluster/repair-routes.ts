@@ -23,11 +23,15 @@ export const repairSchema = z
     comparisons: count.meta({
       description: 'The number of comparisons: one for each range of this node and each other owner of that range.',
     }),
-    left: count.meta({ description: 'Requested comparisons that have not succeeded yet. 0 ends the repair.' }),
+    left: count.meta({
+      description: 'Requested comparisons that have not succeeded yet. 0 means that the repair is complete.',
+    }),
     waitingFor: z.array(z.object({ name: z.string(), left: count })).meta({
       description: 'Nodes that do not answer, and how many of the comparisons that are left need them.',
     }),
-    repaired: count.meta({ description: 'Records that its comparisons have copied since this node started.' }),
+    repaired: count.meta({
+      description: 'Records that the comparisons of this node have copied since this node started.',
+    }),
   })
   .meta({ description: 'The progress of the requested repair on this node.' });
 

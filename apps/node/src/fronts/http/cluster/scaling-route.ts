@@ -47,7 +47,10 @@ export const scalingSchema = z
           .number()
           .optional()
           .meta({ description: 'The number of nodes that the load needs, if the limit allows only fewer.' }),
-        floor: z.number().optional().meta({ description: 'The size that the peaks of the last days needed.' }),
+        floor: z
+          .number()
+          .optional()
+          .meta({ description: 'The number of nodes that the peak load of the last days needed.' }),
         hold: z
           .object({ by: z.string(), because: z.string(), forMs: z.number().optional() })
           .optional()
@@ -87,7 +90,7 @@ const autoscalerSchema = scalingSchema.extend({
       truncated: z.literal(true).optional().meta({ description: 'The key may be longer than these 256 bytes.' }),
     })
     .optional()
-    .meta({ description: 'The key or hash tag because of which more nodes would not help.' }),
+    .meta({ description: 'A key or hash tag that gets so many requests that more nodes would not help.' }),
 });
 
 export type AutoscalerView = z.input<typeof autoscalerSchema>;
@@ -99,9 +102,14 @@ const changeSchema = z.strictObject({
     .refine(({ min, max }) => min <= max, { error: 'min must not be above max' })
     .nullable()
     .optional()
-    .meta({ description: 'They override the option `--autoscale` of all nodes. `null` returns to the option.' }),
+    .meta({
+      description: 'They override the option `--autoscale` of all nodes. With `null`, that option applies again.',
+    }),
   paused: z.boolean().optional().meta({ description: 'While this is true, the cluster keeps its current size.' }),
-  floor: z.null().optional().meta({ description: '`null` forgets the peaks of the last days.' }),
+  floor: z
+    .null()
+    .optional()
+    .meta({ description: 'With `null`, past peak load no longer keeps the cluster from shrinking.' }),
 });
 
 export interface ScalingRouteDependencies extends ActivityRouteDependencies {

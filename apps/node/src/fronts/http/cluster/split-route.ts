@@ -33,7 +33,10 @@ export function addSplitRoute(app: Hono<{ Bindings: HttpBindings }>, { member }:
         'already, nothing changes, so the request can be repeated.',
       operationId: 'splitPartitions',
       tags: ['cluster'],
-      parameters: [timeoutParameter, { ...dryParameter, description: 'The split is only checked.' }],
+      parameters: [
+        timeoutParameter,
+        { ...dryParameter, description: 'Checks that the split is possible, and changes nothing.' },
+      ],
       requestBody: {
         content: { 'application/json': { schema: z.toJSONSchema(partitionsSchema, { io: 'input' }) as object } },
       },

@@ -147,7 +147,7 @@ export const keyspaceSchema = z.object({
     .meta({ description: 'The number of replicas in each data centre. Absent if replicas are placed by rack only.' }),
   mode: z.enum(['eventual', 'strong']),
   conflict: z.enum(['last-write-wins', 'siblings']),
-  sloppy: z.boolean().meta({ description: 'If true, fallbacks may count in place of owners that are down.' }),
+  sloppy: z.boolean().meta({ description: 'If true, fallbacks count towards the quorum for owners that are down.' }),
   readLevel: z.enum(consistencyLevels),
   writeLevel: z.enum(consistencyLevels),
   ttlMs: count.optional().meta({ description: 'Default time to live of values, in milliseconds.' }),
@@ -242,7 +242,7 @@ export const statusSchema = z.object({
             'After the loss of any one server. Absent unless one of several servers has two replicas of a key.',
         }),
       rack: lostDomainSchema.optional().meta({ description: 'After the loss of any one rack. Absent: no racks.' }),
-      dataCentre: lostDomainSchema.optional().meta({ description: 'The same for any one data centre.' }),
+      dataCentre: lostDomainSchema.optional().meta({ description: 'After the loss of any one data centre.' }),
       unspread: z
         .array(z.object({ keyspace: z.string(), replicas: z.string() }))
         .optional()
@@ -263,7 +263,7 @@ export const statusSchema = z.object({
     .array(dataCentreSchema)
     .readonly()
     .optional()
-    .meta({ description: 'Absent if the cluster has fewer than two.' }),
+    .meta({ description: 'The state of each data centre. Absent if the cluster has fewer than two.' }),
   keyspaces: z.array(keyspaceSchema),
   estimatedSizes: z
     .array(z.object({ keyspace: z.string(), keys: count, bytes: count }))
@@ -299,7 +299,10 @@ export const statusSchema = z.object({
       ageMs: z.number().nonnegative(),
     })
     .optional()
-    .meta({ description: 'The range whose last comparison with another owner is the oldest, and this owner.' }),
+    .meta({
+      description:
+        'The range that has gone longest without a comparison with another owner, and the name of that owner.',
+    }),
   caughtUp: z.boolean().meta({
     description: 'True if the node serves, and has the writes that it missed while it was down, paused or cut off.',
   }),
@@ -352,7 +355,7 @@ export const statusSchema = z.object({
       waiting: count.meta({ description: 'Requests that wait to start.' }),
     })
     .optional()
-    .meta({ description: 'The admission of requests at the answering node.' }),
+    .meta({ description: 'How the answering node limits the requests in progress.' }),
   watchBytes: count.optional().meta({ description: 'Bytes that watches at the answering node hold.' }),
   watches: z
     .object({ keys: count, feeds: count })
@@ -363,7 +366,7 @@ export const statusSchema = z.object({
     .array(handBackSchema)
     .readonly()
     .optional()
-    .meta({ description: 'The directories that servers of the cluster still have of nodes that healing removed.' }),
+    .meta({ description: 'The data directories of automatically removed nodes that still exist on the servers.' }),
   scaling: scalingSchema,
   counters: z.record(z.string(), count),
 });

@@ -273,5 +273,5 @@ const failureDetails: Readonly<Record<Failure['reason'], string>> = {
   deadline: 'the deadline passed',
   busy: 'too many changes of the key are waiting on this node',
   outbid: 'concurrent changes kept overtaking this change',
-  forgotten: 'too many later changes have hidden the outcome of this change',
+  forgotten: 'the key has changed too often since then to tell whether this change was applied',
 };

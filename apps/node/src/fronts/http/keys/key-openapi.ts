@@ -32,7 +32,7 @@ const keyParameters: Parameters = [
     in: 'query',
     schema: { type: 'boolean' },
     description:
-      'If true, fallbacks may count in place of owners that are down. Default: as the keyspace says. Not `true` in ' +
+      'If true, fallbacks count towards the quorum for owners that are down. Default: as the keyspace says. Not `true` in ' +
       'strong keyspaces and those with siblings.',
   },
   timeoutParameter,

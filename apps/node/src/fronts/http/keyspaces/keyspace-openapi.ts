@@ -11,7 +11,7 @@ const settings = {
     .optional()
     .meta({
       description:
-        'If true, fallbacks may count in place of owners that are down. Default: true, but false, and never true, in strong keyspaces ' +
+        'If true, fallbacks count towards the quorum for owners that are down. Default: true, but false, and never true, in strong keyspaces ' +
         'and those with siblings.',
     }),
   readLevel: z.enum(consistencyLevels).optional(),

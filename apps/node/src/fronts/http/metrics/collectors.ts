@@ -63,7 +63,7 @@ export function addGateMetrics(registry: Registry, gate: MeasuredGate): void {
     'Total lifetime of a token or client certificate, in seconds.',
     ({ createdMs, expiresMs }) => expiresMs - createdMs,
   );
-  const help = 'Connections and requests refused because of who sent them, by reason.';
+  const help = 'Connections and requests refused by authentication or authorization, by reason.';
   addReasonMetric(registry, { name: 'kv_access_refused_total', help }, () => gate.refusals);
 }
 

@@ -39,21 +39,27 @@ type NumericField<T> = { [Field in keyof T]-?: T[Field] extends number ? Field :
 type StorageField = Exclude<NumericField<NodeStatus['storage']>, keyof typeof storageSeconds>;
 
 const storageMetrics: Readonly<Record<StorageField, MetricName & { readonly total?: true }>> = {
-  pendingEntries: { name: 'kv_storage_pending_entries', help: 'Entries decided but not yet durable.' },
+  pendingEntries: {
+    name: 'kv_storage_pending_entries',
+    help: 'Entries accepted for writing, but not yet synced to disk.',
+  },
   memtableEntries: { name: 'kv_storage_memtable_entries', help: 'Entries in memtables.' },
   memtableBytes: { name: 'kv_storage_memtable_bytes', help: 'Bytes in memtables.' },
   runs: { name: 'kv_storage_runs', help: 'Live sorted runs.' },
-  runEntries: { name: 'kv_storage_run_entries', help: 'Entries in runs, replaced versions included.' },
+  runEntries: { name: 'kv_storage_run_entries', help: 'Entries in sorted runs, replaced versions included.' },
   runBytes: { name: 'kv_storage_run_bytes', help: 'Bytes of the live sorted runs.' },
   segments: { name: 'kv_storage_segments', help: 'Segments of the commit log.' },
   segmentBytes: { name: 'kv_storage_segment_bytes', help: 'Bytes of the commit log.' },
-  durableSequence: { name: 'kv_storage_durable_sequence', help: 'Sequence of the newest durable entry.' },
-  flushedSequence: { name: 'kv_storage_flushed_sequence', help: 'Sequence of the newest entry in a run.' },
+  durableSequence: { name: 'kv_storage_durable_sequence', help: 'Sequence number of the newest durable entry.' },
+  flushedSequence: {
+    name: 'kv_storage_flushed_sequence',
+    help: 'Sequence number of the newest entry flushed to a sorted run.',
+  },
   groups: { name: 'kv_storage_groups_total', help: 'Group commits.', total: true },
   flushes: { name: 'kv_storage_flushes_total', help: 'Memtables written to runs.', total: true },
   compactions: { name: 'kv_storage_compactions_total', help: 'Compactions.', total: true },
   memtables: { name: 'kv_storage_memtables', help: 'Memtables, those being flushed included.' },
-  valueFiles: { name: 'kv_storage_value_files', help: 'Files of values kept apart from their entries.' },
+  valueFiles: { name: 'kv_storage_value_files', help: 'Files that store large values separately from their keys.' },
   valueBytes: { name: 'kv_storage_value_bytes', help: 'Bytes of the value files.' },
   garbageBytes: {
     name: 'kv_storage_garbage_bytes',
@@ -75,7 +81,7 @@ const storageMetrics: Readonly<Record<StorageField, MetricName & { readonly tota
   },
   droppedReads: {
     name: 'kv_storage_dropped_reads_total',
-    help: 'Reads that were not made, because they could not have ended in time.',
+    help: 'Disk reads dropped because they would have missed their deadline.',
     total: true,
   },
   syncs: { name: 'kv_storage_syncs_total', help: 'Syncs of the commit log.', total: true },

@@ -9,7 +9,7 @@ export function addHealthMetrics(registry: Registry): (status: NodeStatus) => vo
   const registers = [registry];
   const unhealthy = new Gauge({
     name: 'kv_health_problem',
-    help: '1 while this node has the problem.',
+    help: '1 while this node has the labelled health problem.',
     labelNames: ['problem'],
     registers,
   });
@@ -94,10 +94,7 @@ export function addWorkMetrics(registry: Registry): (status: NodeStatus) => void
   const delay = gauge('kv_processor_delay_seconds', 'How long work has recently waited for the CPU.');
   const limit = gauge('kv_work_limit', 'The limit of work in progress; beyond it, requests wait.');
   const running = gauge('kv_work_running', 'The work of the requests in progress here.');
-  const waiting = gauge(
-    'kv_requests_waiting',
-    'Requests that wait here to start, for the limit or for a contended key.',
-  );
+  const waiting = gauge('kv_requests_waiting', 'Requests queued here because of the work limit or a contended key.');
   return ({ health, work }) => {
     overloaded.set(health?.overloaded ? 1 : 0);
     if (work === undefined) return;

@@ -19,7 +19,7 @@ const replicaSchema = {
     role: {
       type: 'string',
       enum: ['primary', 'fallback'],
-      description: '`primary` is an owner of the key. A `fallback` takes a hint for an owner.',
+      description: '`primary` is an owner of the key. A `fallback` keeps the write as a hint for an unavailable owner.',
     },
     hintFor: { type: 'string', description: 'Name of the owner for whom a fallback keeps the write.' },
     answer: {
@@ -41,7 +41,8 @@ const receiptSchema = {
     mode: {
       type: 'string',
       enum: ['strict', 'sloppy'],
-      description: '`strict`: owners of the key alone were enough. `sloppy`: fallbacks were counted.',
+      description:
+        '`strict`: the owners of the key alone formed the quorum. `sloppy`: fallbacks counted towards the quorum.',
     },
     epoch: count,
     needed: count,

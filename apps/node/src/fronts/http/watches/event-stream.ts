@@ -52,7 +52,10 @@ export async function eventStream(
     const chunk = Buffer.from(batchText(batch));
     heldBytes = batch.heldBytes ?? 0;
     if (chunk.length > smallBatchBytes && !share.resize(bytes + heldBytes + smallBatchBytes)) {
-      throw new RequestError('BUSY', 'unread events fill the memory for watches: resume with Last-Event-ID');
+      throw new RequestError(
+        'BUSY',
+        'the memory for watches is full of events that clients have not read yet: resume with Last-Event-ID',
+      );
     }
     share.force(bytes + heldBytes + chunk.length);
     return chunk;

@@ -82,7 +82,10 @@ async function openStream(
     share.giveBack();
   });
   if (dependencies.admitStream?.(env.incoming.socket) === false) {
-    throw new RequestError('BUSY', 'this node keeps its remaining connections for requests: watch at another node');
+    throw new RequestError(
+      'BUSY',
+      'this node reserves its remaining connections for ordinary requests: watch at another node',
+    );
   }
   // A poll after the request has ended would create a watcher that is never released.
   const never = (): Promise<never> => new Promise(() => undefined);
