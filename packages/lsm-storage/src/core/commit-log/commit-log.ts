@@ -42,11 +42,11 @@ export interface LoggedGroup {
 export interface LogWriter {
   /** The identity that this writer stores in its segment headers. */
   readonly identity: number;
-  /** Resolves once the manifest has durably recorded this opening. */
+  /** Resolves once the manifest has durably recorded this writer's identity. No segment may carry the identity before then. */
   recordOpening(): Promise<void>;
 }
 
-/** The writer of a log without a manifest. */
+/** The default writer, for a log without a manifest: it has the identity 0 and records nothing. */
 const NO_WRITER: LogWriter = { identity: 0, recordOpening: () => Promise.resolve() };
 
 interface ActiveSegment {
@@ -55,11 +55,11 @@ interface ActiveSegment {
   bytes: number;
   /** The length of the file. */
   extent: number;
-  /** The offset up to which zeros were written. */
+  /** The offset up to which the file was preallocated by writing zeros. */
   written: number;
 }
 
-/** Recovery must search this many bytes after the last frame for the remains of a crash. */
+/** The newest segment is extended by at most this many bytes at a time, because recovery must scan all of that space for a torn write. */
 const MAX_EXTENT_BYTES = 8 * 1024 * 1024;
 
 /** Zeros are written up to the next multiple of this size. A larger size would pause the waiting writers noticeably. */

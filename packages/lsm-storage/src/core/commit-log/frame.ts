@@ -46,7 +46,7 @@ export interface FramePlace {
   readonly entries: number;
 }
 
-/** The largest batch. The largest frame body is a full group followed by such a batch. */
+/** The size limit of one batch in the log. A frame body can be larger, because such a batch may be added to an almost full group. */
 export const MAX_BATCH_BYTES: number = 64 * 1024 * 1024;
 const MAX_BODY_BYTES: number = GROUP_BYTES + MAX_BATCH_BYTES + MAX_VALUE_BYTES + 2 * MAX_KEY_BYTES;
 
