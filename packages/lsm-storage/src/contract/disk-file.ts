@@ -67,7 +67,7 @@ export class DiskFile {
     this.#dirtyPages.clear();
   }
 
-  /** Marks the dirty pages clean without writing them. */
+  /** Marks the dirty pages clean without writing them, as Linux does after a failed sync. So later syncs skip these pages. */
   failWriteBack(): void {
     this.#dirtyPages.clear();
   }

@@ -99,7 +99,7 @@ describe('a store opened with readOnly', () => {
     expect(await bytesOf(disk)).toEqual(before);
   });
 
-  it('does not release the reserve if there is no space to copy the manifest', async () => {
+  it('does not delete the disk reserve file if there is no space to copy the manifest', async () => {
     const { disk } = await closedStore();
     disk.place(RESERVE_FILE, new Uint8Array(100));
     const load = (): Promise<never> => Promise.reject(new StorageError('DISK_FULL', 'no space for temporary files'));

@@ -59,7 +59,7 @@ describe('space amplification', () => {
     await engine.close();
   });
 
-  it('counts values to which no run points any more', async () => {
+  it('includes the bytes of values that no run references any more', async () => {
     const engine = await openOn(new CrashableFileSystem(), { ...OPTIONS, garbageRatio: 0.95 });
     await fill(engine, 2000, 200);
     await fill(engine, 2000, 50);

@@ -32,13 +32,13 @@ export interface StorageStats {
   readonly valueFiles: number;
   readonly valueBytes: number;
   /**
-   * The bytes of value files that hold overwritten or deleted values. Those to which an older run still points are
+   * The bytes of value files that hold overwritten or deleted values. Overwritten values that an older run still references are
    * estimated from samples, shortly after the flush that overwrote them.
    */
   readonly garbageBytes: number;
   readonly segments: number;
   readonly segmentBytes: number;
-  /** Sequence of the newest acknowledged entry, and of the newest one that is in a run. */
+  /** The sequence numbers of the newest acknowledged entry, and of the newest entry that has been flushed to a run. */
   readonly durableSequence: number;
   readonly flushedSequence: number;
   /** The bytes reserved on disk, so that a full disk still accepts deletions. */
@@ -47,7 +47,7 @@ export interface StorageStats {
   readonly workingBytes?: number;
   /** The disk space that the running compaction has taken, and gives back when it ends. */
   readonly borrowedBytes?: number;
-  /** True if the disk was found full. Until the reserve is refilled, only writes that make room are accepted. */
+  /** True if the disk was found full. Until the reserve is refilled, only deletions and writes with `makesRoom` are accepted. */
   readonly diskFull: boolean;
   /**
    * The size of all runs and value files, divided by the size of the largest run and its values. It assumes that all
@@ -62,12 +62,12 @@ export interface StorageStats {
   /** Cache lookups of blocks, values and index pages. These and all later counters start at 0 when the store opens. */
   readonly cacheHits: number;
   readonly cacheMisses: number;
-  /** The reads of blocks and values that left the calling thread, and their total duration in milliseconds. */
+  /** The number of asynchronous disk reads of blocks and values, and their total duration in milliseconds. */
   readonly diskReads: number;
   readonly diskReadMs: number;
   /** Reads that failed with `READ_DROPPED`. */
   readonly droppedReads: number;
-  /** The log syncs for groups, and their total duration in milliseconds. */
+  /** The number of log syncs for commit groups, and their total duration in milliseconds. */
   readonly syncs: number;
   readonly syncMs: number;
   readonly groups: number;
@@ -122,8 +122,8 @@ export function statsOf(sources: StatsSources): StorageStats {
   const valueBytes = values.bytes;
   const { overwrittenBytes, rangeDeletedBytes } = compactor.estimates;
   const liveBytes = Math.max(0, sum(runs.map(referencedBytes)) - overwrittenBytes - rangeDeletedBytes);
-  // The fields are listed without a spread, with which V8 would add them one by one and take several times as long. Speed matters, because
-  // a data move calls this for each page of keys.
+  // Do not use a spread here: V8 would add the fields one by one and take several times as long. Speed matters, because a node that
+  // moves data calls this for each page of keys.
   return {
     state,
     pendingEntries: commits.pendingEntries,

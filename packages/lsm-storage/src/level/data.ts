@@ -44,7 +44,7 @@ export function scanRangeOf({ gt, gte, lt, lte }: Bounds): ByteBounds {
   };
 }
 
-/** Returns `undefined` if no key lies within the bounds. */
+/** Converts Level's bounds to a half-open key range. Returns `undefined` if no key lies within them. */
 export function keyRangeOf(bounds: Bounds): KeyRange | undefined {
   const { gt, gte, lt, lte } = scanRangeOf(bounds);
   const from = gt === undefined ? (gte ?? new Uint8Array(0)) : keyAfter(gt);

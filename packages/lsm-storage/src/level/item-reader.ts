@@ -28,7 +28,7 @@ export interface ReaderOptions extends Bounds {
 
 const HIGH_WATER_MARK_BYTES = 256 * 1024;
 
-/** Creating or moving an iterator costs as much as this many lookups. */
+/** The read pacer charges this many lookups for creating an iterator or for a seek, which takes about as long. */
 const LOOKUPS_PER_SEEK = 4;
 
 /** The number of entries that `all` reads in one batch. */
@@ -43,7 +43,7 @@ export class ItemReader<T> {
   readonly #signal: AbortSignal | undefined;
   readonly #highWaterMarkBytes: number;
   readonly #itemOf: (entry: KeyedEntry) => T;
-  /** Created on first use, because a snapshot may be closed before its iterators. */
+  /** The engine's iterator. It is created by the first read, so that a closed snapshot fails that read and not the constructor. */
   #iterator: StorageIterator | undefined;
   /** The target of a pending seek. */
   #target: Uint8Array | undefined;
@@ -116,13 +116,14 @@ export class ItemReader<T> {
     return this.#itemOf(entry);
   }
 
-  /** The engine's iterators close at their end, so a seek creates a new one. */
+  /** Returns the iterator to read from. A seek creates a new one, because the engine closes an iterator that has reached its end. */
   #positioned(): StorageIterator {
     if (this.#target !== undefined) {
       this.#iterator?.close();
       this.#iterator = this.#snapshot.iterator(this.#range);
       const range = keyRangeOf(this.#range);
-      // For a target outside of the bounds, the engine would continue at the nearest key within them.
+      // Level expects no entries after a seek outside the bounds, but the engine would continue at the nearest key. So close the
+      // iterator.
       if (range !== undefined && coversKey([range], this.#target)) this.#iterator.seek(this.#target);
       else this.#iterator.close();
       this.#target = undefined;
@@ -130,7 +131,7 @@ export class ItemReader<T> {
     return (this.#iterator ??= this.#snapshot.iterator(this.#range));
   }
 
-  /** With a signal, each read waits a moment, so that the caller can abort it. */
+  /** Delays the read by one microtask, so that the caller can still abort it right after the call. */
   async #unlessAborted<R>(read: () => MaybePromise<R>): Promise<R> {
     await Promise.resolve();
     if (this.#signal?.aborted === true) {

@@ -15,7 +15,7 @@ export type LevelErrorCode =
   | 'LEVEL_NOT_SUPPORTED'
   | 'LEVEL_READONLY';
 
-/** A full disk and a poisoned engine are I/O errors to Level. The cause distinguishes them. */
+/** Level has no codes for a full disk or a poisoned engine, so both become `LEVEL_IO_ERROR`. The error's `cause` tells them apart. */
 const CODES: Readonly<Record<StorageErrorCode, LevelErrorCode>> = {
   ALREADY_EXISTS: 'LEVEL_ALREADY_EXISTS',
   CLOSED: 'LEVEL_DATABASE_NOT_OPEN',
@@ -38,7 +38,7 @@ export class LevelError extends Error {
 
   constructor(code: LevelErrorCode, message: string, options?: { readonly cause?: unknown }) {
     super(message, options);
-    // `AbortError` is the standard name on every platform.
+    // Callers recognise an aborted operation by the standard name `AbortError`.
     this.name = code === 'LEVEL_ABORTED' ? 'AbortError' : 'LevelError';
     this.code = code;
   }

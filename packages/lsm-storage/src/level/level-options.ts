@@ -21,7 +21,7 @@ const OPEN = new OptionNames<OpenStorageOptions & Record<'keyEncoding' | 'valueE
   ['passive', ...CLASSIC_LEVEL_OPTIONS],
 );
 
-/** Names of bounds in earlier versions of Level and in the engine's own API. `clear` refuses them. */
+/** Names of bounds in earlier versions of Level and in the engine's own API. `clear` refuses them, or it would delete too many keys. */
 const FOREIGN_BOUNDS = ['start', 'end', 'from', 'to', 'prefix'];
 
 /**

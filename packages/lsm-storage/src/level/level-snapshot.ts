@@ -8,7 +8,7 @@ export interface SnapshotOwner {
   readonly owner: object;
 }
 
-/** The published types leave the constructor's parameter out. */
+/** The types of `abstract-level` omit the constructor's parameter, so this alias declares it. */
 const OwnedSnapshot: new (options: SnapshotOwner) => AbstractSnapshot = AbstractSnapshot;
 
 export class LevelSnapshot extends OwnedSnapshot {

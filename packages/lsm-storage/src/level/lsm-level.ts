@@ -90,16 +90,16 @@ const KEYS_PER_BATCH = 10_000;
 
 export class LsmLevel<KDefault = string, VDefault = string> extends AbstractLevel<Data, KDefault, VDefault> {
   readonly #location: string;
-  /** The absolute path at construction. The working directory may change before the database is reopened. */
+  /** The location as an absolute path. It is resolved once, because the working directory may change before the database is reopened. */
   readonly #directory: string;
   readonly #pacer = new ReadPacer();
   /** Running calls that `close` waits for, because closing the engine would cancel them. */
   readonly #longCalls = new Set<Promise<void>>();
   #engine: StorageEngine | undefined;
 
-  /** Opens itself, as Level's databases do. `location` is the directory of the store. */
+  /** Starts opening the database without a call of `open`, as Level's databases do. `location` is the directory of the store. */
   constructor(location: string, options?: LsmLevelOptions<KDefault, VDefault>) {
-    // Check the location before `super`, because the base class schedules the opening.
+    // Check the location before `super`, which schedules an open that would run even if this constructor throws.
     attempt(() => checkPath('the location', location));
     super(MANIFEST, options);
     this.#location = location;

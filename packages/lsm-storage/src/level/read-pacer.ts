@@ -9,14 +9,14 @@ import { nextTurn } from '../node/system/timers.ts';
 /** The reads of a database yield to the event loop after this many bytes. */
 const BYTES_PER_TURN = 256 * 1024;
 
-/** The cost of a lookup in addition to its bytes. Copying this many takes as long as finding an entry. */
+/** Each lookup is charged this many extra bytes, because finding an entry takes as long as copying that many. */
 const BYTES_PER_LOOKUP = 256;
 
 export class ReadPacer {
   #bytes = 0;
   #turn: Promise<void> | undefined;
 
-  /** The turn that reads are waiting for, if any. */
+  /** Resolves in the turn of the event loop that delayed reads are waiting for. `undefined` if no read is delayed. */
   get turn(): Promise<void> | undefined {
     return this.#turn;
   }

@@ -34,7 +34,7 @@ describe.skipIf(whyNoSmallDisk !== undefined)(title, { timeout: soak.timeout }, 
     await expectRecovery(150e6, 16 * MIB, [500, 500, 500, 10_000]);
   });
 
-  // The disk is a tmpfs.
+  // The disk is a tmpfs, so its 10 GB must fit into memory.
   it.skipIf(totalmem() < 15e9)('frees the space with 20 million keys and 10 GB (needs 16 GB of memory)', async () => {
     const { keys, fullBytes } = await expectRecovery(11e9, 1024 * MIB, [490]);
     expect(keys).toBeGreaterThan(20e6);

@@ -52,7 +52,7 @@ export function transferable(result: JobResult): { readonly result: JobResult; r
   return { result: { ...result, added: mapBytes(added, own), ...fragments }, memory: [...memory] };
 }
 
-/** Copies a partial view, because sending it would transfer or copy its whole buffer. */
+/** Returns an array that fills its buffer. A view of a larger buffer is copied, because sending it would send the whole buffer. */
 function owning(bytes: Uint8Array): Uint8Array<ArrayBuffer> {
   const { buffer } = bytes;
   if (buffer instanceof ArrayBuffer && bytes.length === buffer.byteLength) return new Uint8Array(buffer);

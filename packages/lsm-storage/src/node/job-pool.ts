@@ -92,14 +92,15 @@ export class JobPool {
   }
 
   /**
-   * Takes a thread for a job. A thread keeps to one kind of job unless no new thread can be started: it has compiled that code, and every
-   * thread that has done a flush keeps the memory of a memtable. Returns `undefined` if no thread is idle or can be started.
+   * Takes a thread for a job, or returns `undefined` if none is idle and none can be started. A thread changes its kind of job only if
+   * no new thread can be started. It has already compiled the code for its kind, and each thread that runs a flush keeps a memtable's
+   * worth of memory.
    */
   #take(kind: Job['kind']): JobThread | undefined {
     const at = this.#idle.findLastIndex((each) => each.kind === kind);
     const started = at < 0 ? this.#start() : undefined;
     if (started !== undefined) return started;
-    // Without a match the index is -1, which selects the last thread.
+    // If no idle thread has this kind, `at` is -1, so `splice` takes the most recently used thread of the other kind.
     const [idle] = this.#idle.splice(at, 1);
     if (idle === undefined) return undefined;
     clearTimeout(idle.end);

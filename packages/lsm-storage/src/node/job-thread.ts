@@ -36,7 +36,7 @@ export class JobThread {
 
   /** Fails with `IO_ERROR` if the thread crashes. */
   async execute(request: JobRequest): Promise<JobResult> {
-    // A listener for messages keeps the process alive again, so a new thread needs the call of `unref` too.
+    // Call `unref` even for a new thread: adding the message listener has undone the constructor's `unref`.
     if (request.isUnref === true) this.#worker.unref();
     else this.#worker.ref();
     try {

@@ -14,12 +14,12 @@ import { systemLock, type SystemLock } from './system-lock.ts';
 import { errnoOf, fileError } from './system/file-errors.ts';
 import { modesIn } from './system/private-files.ts';
 
-/** Keeps the handles alive. Node closes an unreferenced handle, and those of a worker thread when that ends. */
+/** Keeps the handles of held locks referenced, because Node closes a handle that is garbage-collected, which would release its lock. */
 const held: Set<FileHandle> = new Set();
 
 /**
- * Earlier releases do not write this field. They rely on the text and lock only the manifest. So this lock can be
- * acquired while one of them runs; the opener then finds the manifest locked, and must restore their text.
+ * A lock text without this field comes from an earlier release. Such a release relies on the text and locks only the manifest, so we
+ * can get this lock while it runs. The open then fails on the manifest's lock, and `release` must restore the earlier text.
  */
 const HOST = '"host"';
 
@@ -31,7 +31,10 @@ export interface HeldLock extends FileLock {
   isInPlace(): Promise<boolean>;
 }
 
-/** Fails with `LOCKED`, which names the holder, without changing anything. The file stays when the lock is released. */
+/**
+ * Takes the lock, or fails with a `LOCKED` error that names the holder and changes nothing. Releasing the lock does not remove the
+ * file.
+ */
 export async function acquireLockFile(path: string, system: SystemLock = systemLock): Promise<HeldLock> {
   const file = await openFile(path);
   try {
@@ -43,7 +46,7 @@ export async function acquireLockFile(path: string, system: SystemLock = systemL
   held.add(file);
   const before = readText(path);
   writeText(file, `${JSON.stringify({ pid: process.pid, host: hostname() })}\n`);
-  /** Inode number of the manifest when the locked file was last seen under its path. */
+  /** The manifest's inode number at the last check that found our lock file still at `path`. */
   let manifest: number | undefined;
   return {
     isInPlace: async () => {

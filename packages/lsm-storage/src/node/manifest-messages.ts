@@ -4,13 +4,13 @@ import type { MessagePort } from 'node:worker_threads';
 import type { Manifest } from '../core/index.ts';
 import type { ThreadError } from './thread-errors.ts';
 
-/** The first message for a manifest. Its calls and their replies then use the ports. */
+/** The message that opens a manifest on the thread. All later calls and replies use the ports in it. */
 export interface OpenManifest {
   readonly directory: string;
   /** The path of a copy in the directory, to open instead of the manifest. */
   readonly copy: string | undefined;
   readonly port: MessagePort;
-  /** For calls whose caller blocks. It waits on `replied`, which the thread sets to 1 after each reply. */
+  /** The port for synchronous calls. The caller blocks on `replied`, which the thread sets to 1 after each reply. */
   readonly blockingPort: MessagePort;
   readonly replied: Int32Array;
 }

@@ -18,7 +18,7 @@ async function replyTo(opening: Promise<Manifest>, { id, method, given }: Manife
 parentPort?.on('message', ({ directory, copy, port, blockingPort, replied }: OpenManifest) => {
   const manifest =
     copy === undefined ? Promise.resolve(openManifestFile(directory)) : copiesIn(directory).openCopy(copy);
-  // The first call on the manifest reports a failure to open it.
+  // Avoid an unhandled rejection. If the open failed, the first call on the manifest reports the error.
   manifest.catch(() => undefined);
   port.on('message', (call: ManifestCall) => void replyTo(manifest, call).then((reply) => port.postMessage(reply)));
   blockingPort.on('message', (call: ManifestCall) => {

@@ -15,7 +15,7 @@ import { makePrivate, type Modes, modesIn } from './system/private-files.ts';
 
 const FLAGS = { create: 'wx+', modify: 'r+' } as const;
 
-/** Shared by all stores of this thread. */
+/** The cache of read descriptors that all stores of this thread share. */
 const filesOfThread = new OpenFiles(512);
 
 export interface NodeFileSystemOptions {
@@ -47,7 +47,7 @@ export class NodeFileSystem implements FileSystem {
     root: string,
     { blocking = false, alwaysPooled = false, openFiles = filesOfThread }: NodeFileSystemOptions = {},
   ) {
-    // Every store on a real disk uses this class, even if an application composes the storage ports itself.
+    // Switch to the native CRC-32 here, because every store on a real disk uses this class, even without `openStorage`.
     accelerateCrc32(crc32);
     this.#openFiles = openFiles;
     this.#alwaysPooled = alwaysPooled;
@@ -123,7 +123,7 @@ export class NodeFileSystem implements FileSystem {
   }
 
   async lock(path: string): Promise<FileLock> {
-    // Durability rests on how POSIX syncs, renames and removes open files.
+    // Refuse Windows, because durability depends on POSIX semantics for syncing, renaming and removing open files.
     if (process.platform === 'win32') {
       throw new StorageError('IO_ERROR', 'the storage engine does not run on Windows: use WSL or a container');
     }

@@ -26,7 +26,7 @@ export async function openForReading(
     try {
       return await StorageEngine.open({ ...ports, fileSystem, manifest }, { ...options, readOnly: true });
     } catch (error) {
-      // The same error twice is real damage, not a race with the writer.
+      // Do not retry if the same error occurs twice in a row: that is real damage, and not a race with the writer.
       if (!isOfFiles(error) || error.message === before) throw error;
       if (attempt === MAX_ATTEMPTS) {
         const message = `${directory} is being written, and changed while it was opened; open it again`;

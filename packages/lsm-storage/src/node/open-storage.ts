@@ -74,7 +74,7 @@ export const systemClock: StorageClock = {
  */
 export async function openStorage(path: string, options: OpenStorageOptions = {}): Promise<StorageEngine> {
   checkPath('the path', path);
-  // Wrong options must not leave a new directory behind.
+  // Validate the options first, so that invalid options do not leave a new directory behind.
   OPEN.check(options);
   const engineOptions: StorageOptions = Object.fromEntries(
     Object.entries(options).filter(([name]) => Object.hasOwn(STORAGE_OPTION_NAMES, name)),

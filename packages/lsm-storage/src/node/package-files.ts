@@ -15,7 +15,7 @@ const PACKAGE = '@kv/lsm-storage';
 /** The version in package.json, which a bundle does not contain. */
 export const VERSION = '0.11.0';
 
-/** The files on the stack while this module loads. */
+/** The files on the call stack while this module loads. They locate a bundle whose `import.meta.url` is missing or wrong. */
 const LOADING = runningFiles();
 
 /**
@@ -50,7 +50,7 @@ export function requireOf(path: string | URL): NodeJS.Require {
 /** Resolves a name from this module or the program, directly or through the installed copy of this package. */
 function resolved(name: string): string {
   for (const start of [...modulePaths(), process.argv[1] ?? '']) {
-    // Evaluated code has a name in brackets instead of a path.
+    // Skip evaluated code, which has a name such as `[eval]` instead of a path.
     if (!isAbsolute(start)) continue;
     const require = requireOf(start);
     const found = resolvedFrom(require, name) ?? resolvedThrough(require, name);

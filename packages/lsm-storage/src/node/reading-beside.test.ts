@@ -92,7 +92,7 @@ describe('a store that is open', () => {
     await engine.close();
   });
 
-  it('is read by a user without write permission', async () => {
+  it('can be read, once it is closed, by a user without write permission', async () => {
     await using directory = await temporaryDirectory();
     const engine = await openWithThreeKeys(directory.path);
     await engine.close();

@@ -24,8 +24,8 @@ export function allocateValue(length: number): Uint8Array {
   // The next value begins at a multiple of eight bytes, so a typed array of any kind can use it.
   const taken = (length + 7) & ~7;
   if (size - used < taken) {
-    // Unused memory brings the next garbage collection sooner. If all values have one length, a shorter slab leaves none unused.
-    // If their lengths differ, a shorter slab would often lack room for the last value.
+    // If all values seem to have one length, shorten the slab to a multiple of it, because unused memory triggers garbage collection
+    // sooner. Otherwise keep the full size, because a shorter slab would often lack room for the last value.
     const isOneLength = used % taken === 0;
     size = isOneLength ? SLAB_BYTES - (SLAB_BYTES % taken) : SLAB_BYTES;
     slab = newSlab();

@@ -33,7 +33,7 @@ export function openManifestOnWorker(directory: string): Manifest {
 function startThread(entry: URL): Worker {
   const resourceLimits = { maxYoungGenerationSizeMb: 3 };
   const worker = new Worker(entry, { ...loaderOptions(entry), name: 'storage manifest', resourceLimits });
-  // Each open manifest listens for a crash, and reports it.
+  // Lift the listener limit, because each open manifest adds a listener for a crash of this thread.
   worker.setMaxListeners(0).once('error', () => (shared = undefined));
   worker.unref();
   return worker;
@@ -128,7 +128,7 @@ class WorkerManifest implements Manifest {
   #callBlocking<Result>(method: ManifestMethod, ...given: readonly unknown[]): Result {
     Atomics.store(this.#replied, 0, 0);
     this.#send(this.#blockingPort, method, given);
-    // The notification of the previous reply may come late, and wake this wait too.
+    // Wait in a loop, because a late notification for the previous reply may wake this wait before our reply has arrived.
     while (Atomics.wait(this.#replied, 0, 0, BLOCKING_TIMEOUT_MS) === 'ok');
     const reply = receiveMessageOnPort(this.#blockingPort)?.message as ManifestReply | undefined;
     if (reply === undefined)

@@ -67,7 +67,7 @@ interface Draft {
   readonly survived: string;
   /** The consecutive states that recovery may find. The last one includes the group in progress. */
   readonly allowed: readonly Moment[];
-  /** Whether the log had to be kept by then. */
+  /** True if keeping the log had begun by then, so that the kept log must hold the data too. */
   readonly keepsLog: boolean;
 }
 

@@ -57,9 +57,9 @@ export class DatalessStore {
   writtenEntries = 0;
   maxStepBytes = 0;
   readonly #shape: Shape;
-  /** By sequence: the share of the first pairs that no flush up to it has overwritten. */
+  /** For each sequence, the share of the initial pairs that no flush up to that sequence has overwritten. */
   readonly #survived: number[] = [1];
-  /** By the number of a value file: how many run files point to it. */
+  /** For each value file number, how many run files point to that file. */
   readonly #referrers: number[] = [];
   #pairs = 0;
   #undropped = 1;

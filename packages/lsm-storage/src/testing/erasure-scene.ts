@@ -13,7 +13,7 @@ const SMALL_FILES: StorageOptions = {
   slowdownRuns: 1000,
 };
 
-/** A block stores a common prefix once, so a search can only find the end of a key. */
+/** The searchable mark is at the end of the key, because a block stores the common prefix of its keys only once. */
 export const keyOf = (n: number): string => `${1000 + n}<key${n}>`;
 /** Returns the value of a key in a round. Every third value is large enough for a value file. */
 export const valueOf = (n: number, round = 0): string => `<value${n}.${round}>`.padEnd(n % 3 === 0 ? 200 : 60, '.');
@@ -24,7 +24,7 @@ export interface ErasureScene {
   readonly disk: CrashableFileSystem;
   readonly clock: ManualClock;
   readonly engine: StorageEngine;
-  /** Erases at full pace, without a wait for readers. */
+  /** Erases without a rate limit, and without waiting for readers. */
   readonly erase: (options?: EraseOptions) => Promise<ErasureReport>;
 }
 

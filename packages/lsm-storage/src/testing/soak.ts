@@ -1,6 +1,6 @@
 /**
- * How much the long tests do. With `KV_SOAK=n` they do n units of work, check every step instead of one in many, and
- * draw new seeds in each run. Without it they do a fixed part.
+ * The settings of the long tests. With `KV_SOAK=n` they do n units of work, check every step instead of one in many, and draw new seeds
+ * in each run. Without it they do a small, fixed amount of work.
  */
 
 interface Soak {

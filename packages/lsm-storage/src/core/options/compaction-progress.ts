@@ -2,9 +2,9 @@
 
 export type CompactionReason = 'tier' | 'garbage' | 'tombstones' | 'manual' | 'damage';
 
-/** The progress of a compaction. A large one has several steps, and each step is reported like a compaction. */
+/** The progress of a compaction. A large compaction has several steps, and each step is reported like a compaction. */
 export interface CompactionProgress {
-  /** `begun` once, `running` periodically, then `ended` or `failed`. A failed or cancelled step has changed nothing. */
+  /** `begun` is reported once, `running` periodically, then `ended` or `failed`. A failed or cancelled step has changed nothing. */
   readonly stage: 'begun' | 'running' | 'ended' | 'failed';
   readonly reason: CompactionReason;
   /** The number of runs being merged. */

@@ -28,7 +28,7 @@ export type Durability = 'group' | 'periodic' | 'none';
  */
 export type RecoveryMode = 'tolerate-tail' | 'point-in-time';
 
-/** Allows the removal of tombstones with a meta. Without this option they stay forever. */
+/** Lets flushes and compactions remove tombstones that have a meta. Without this option such tombstones stay forever. */
 export interface PurgeOptions extends Pick<PurgeRules, 'versionAt'> {
   /**
    * Returns the rules for a key range. The engine calls it before each flush and compaction. It must not throw. If it

@@ -3,7 +3,7 @@
 export interface StorageClock {
   /** Milliseconds since 1970. Deadlines are compared with it. */
   now(): number;
-  /** Milliseconds of a clock that is never set, to measure durations. Default: `now`. */
+  /** Milliseconds of a clock that is never adjusted, so that it can measure durations. Default: `now`. */
   monotonicMs?(): number;
   /**
    * Resolves after this many milliseconds. The timer must keep the process alive, unless `idle` is true. Idle timers

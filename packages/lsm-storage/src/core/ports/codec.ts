@@ -1,4 +1,4 @@
-/** The port to compression: one block in, one block out. */
+/** The interface through which the engine compresses and decompresses single blocks. */
 
 export interface Codec {
   /** Stored with every block that this codec compressed. The ids are fixed: 0 = none, 1 = zstd. */

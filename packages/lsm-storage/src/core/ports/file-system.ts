@@ -51,7 +51,7 @@ export interface StorageFile {
    * the bytes go there; it must be large enough and not be used by others meanwhile.
    */
   read(position: number, length: number, memory?: Uint8Array): Promise<Uint8Array>;
-  /** Like `read`, but synchronous. For the read path, where a hop to another thread can cost more than the read. */
+  /** Like `read`, but synchronous. Lookups use it, because handing a read to another thread can cost more than the read itself. */
   readSync(position: number, length: number, memory?: Uint8Array): Uint8Array;
   /**
    * True if the next `readSync` will probably end before another thread could start it, as with a hit in the page

@@ -15,7 +15,7 @@ export interface RunPlan {
   readonly separateBytes: number;
   readonly firstSequence: number;
   readonly lastSequence: number;
-  /** Makes the file a fragment, which holds the merged result of its sequences for these keys only. Default: a whole run. */
+  /** If set, the file is a fragment: it holds the merged entries of its sequences only for this key range. Default: a whole run. */
   readonly window?: KeyRange | undefined;
 }
 
@@ -53,9 +53,9 @@ export interface FlushJob {
 
 /** Makes a job one step of a larger compaction. Its inputs with the same first sequence are files of one run. */
 export interface StepPlan {
-  /** The job takes only these keys from the newer runs, and all keys from the files of the run that it writes to. */
+  /** The key range that the job reads from the newer runs. The input files of the run that it writes to are read in full. */
   readonly window: KeyRange;
-  /** The fragments divide this range into their windows. */
+  /** The key range that the output fragments cover together. Each fragment gets a part of it as its window. */
   readonly outputWindow: KeyRange;
   /** The end of the last input's window. Its entries beyond `outputWindow` go to a fragment of their own. */
   readonly restEnd: Uint8Array | undefined;
@@ -76,7 +76,7 @@ export interface CompactionJob {
   readonly relocated: readonly ValueFileDescription[];
   /** The damage in the single input. The job drops the lost entries and writes range tombstones in their place. */
   readonly cut?: RunCut;
-  /** The range tombstones of the runs that are newer than all inputs. The job drops the entries under them. */
+  /** The range tombstones of the runs that are newer than all inputs. The job drops the entries that these tombstones cover. */
   readonly deleted?: readonly KeyRange[];
   /** The step of a larger compaction that this job runs. By default each input is a whole run, and the output is one file. */
   readonly step?: StepPlan;

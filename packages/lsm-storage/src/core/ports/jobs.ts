@@ -10,13 +10,13 @@ export interface JobProgress {
   readonly bytesWritten: number;
 }
 
-/** Lets the starter of a job cancel and observe it. */
+/** Lets the caller that started a job cancel it and observe its progress. */
 export interface JobControl {
   /** Polled between steps. Once it returns true, the job fails with `CLOSED`. */
   cancelled(): boolean;
   /** Called periodically during a compaction, never after it settled. Must not throw. */
   progressed?(progress: JobProgress): void;
-  /** Polled during a compaction: its present rate limit, or 0 for none. It never exceeds the limit in the job. */
+  /** Returns the current rate limit, or 0 for none. A compaction polls it. The result never exceeds the job's own `bytesPerSecond`. */
   bytesPerSecond?(): number;
   /** True if the job is a step of an erasure. */
   readonly isErasure?: boolean | undefined;

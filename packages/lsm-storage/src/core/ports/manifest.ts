@@ -6,7 +6,7 @@
  * holds only entries, and a run of any size needs little memory.
  */
 
-/** A live run file. Files with the same first sequence form one run, and a run with a higher one is newer as a whole. */
+/** A live run file. Files with the same `firstSequence` form one run. A run with a higher `firstSequence` has only newer entries. */
 export interface RunDescription {
   /** The run's file number; never used again after the run is gone. */
   readonly number: number;
@@ -27,7 +27,7 @@ export interface RunDescription {
   readonly largestKey: Uint8Array | undefined;
   /** The earliest deadline of its values, in milliseconds since 1970; 0 if none has one. */
   readonly earliestDeadline: number;
-  /** Its references to value files, by ascending file number. */
+  /** The run's references to value files, by ascending file number. */
   readonly references: readonly ValueReference[];
 }
 
@@ -66,9 +66,9 @@ export interface AddedRun {
 
 /** One session of a writer, from opening the store to closing it. */
 export interface Opening {
-  /** The first log segment that it may have written. Its segments end before the first one of the next opening. */
+  /** The first log segment that this opening may have written. Its segments end before the `firstSegment` of the next opening. */
   readonly firstSegment: number;
-  /** The identity in the headers of those segments, from 1 to 2^31 - 1. */
+  /** A number from 1 to 2^31 - 1 in the headers of this opening's segments. Recovery uses it to detect segments of another opening. */
   readonly identity: number;
 }
 
@@ -76,7 +76,7 @@ export interface Opening {
 export interface ManifestPosition {
   /** Entries up to and including this sequence are in runs. */
   readonly flushedSequence: number;
-  /** Segments below this one are no longer needed; this one exists, unless nothing was ever flushed. */
+  /** Log segments with lower numbers are no longer needed. This segment must exist, unless nothing was ever flushed. */
   readonly oldestSegment: number;
   /** Greater than the number of every run and value file ever committed. */
   readonly nextFileNumber: number;
@@ -95,10 +95,11 @@ export interface ManifestEdit extends ManifestPosition {
   readonly addedRuns: readonly AddedRun[];
   /** Value files that are added without a run, as during a repair. */
   readonly addedValueFiles?: readonly ValueFileDescription[];
-  /** Numbers of runs that the edit replaces. Their pages stay readable until a later edit forgets them. */
+  /** The numbers of the runs that the edit replaces. Their pages stay readable until a later edit lists them in `forgottenRuns`. */
   readonly removedRuns: readonly number[];
   /**
-   * Runs that earlier edits removed and that no reader uses any more. Opening the manifest forgets all removed runs.
+   * Runs that earlier edits removed and that no reader uses any more, so their pages can be deleted. Opening the manifest deletes the
+   * pages of all removed runs.
    */
   readonly forgottenRuns: readonly number[];
   /** Numbers of value files that nothing points to any more. */

@@ -31,7 +31,7 @@ export interface RunLoss {
   readonly run: number;
   /** The key ranges whose entries are lost, sorted and disjoint. */
   readonly ranges: readonly KeyRange[];
-  /** The blocks of its file that cannot be read. */
+  /** The unreadable blocks of the run's file. */
   readonly gaps: readonly Gap[];
   /** The damaged value files that the run points to. Their readable values are relocated. */
   readonly valueFiles: readonly number[];

@@ -25,7 +25,7 @@ export interface StoragePorts {
    * free space falls that low. Default: what the engine itself needs.
    */
   readonly neededBytes?: (() => number) | undefined;
-  /** While this returns true, reads from the cache slow compactions down as much as reads from disk. Default: false. */
+  /** Compactions slow down in favour of reads. While this returns true, a cached read slows them as much as a disk read. Default: false. */
   readonly isCpuBusy?: (() => boolean) | undefined;
   /**
    * While this returns false, the engine does not begin to divide runs into fragments, so releases before 0.6.0 can still

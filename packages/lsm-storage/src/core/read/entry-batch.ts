@@ -49,7 +49,7 @@ export class EntryBatch {
     return this.#isLast || length >= this.#count || (length > 0 && this.#taken >= this.#bytes);
   }
 
-  /** True if no value remains to be read. */
+  /** True if all entries have their values, so that `readMissing` is not needed. */
   get isWhole(): boolean {
     return this.#missing.length === 0;
   }
@@ -59,7 +59,6 @@ export class EntryBatch {
     return this.#isLast;
   }
 
-  /** Marks this batch as the last. */
   end(): void {
     this.#isLast = true;
   }
@@ -78,7 +77,7 @@ export class EntryBatch {
     } else this.#addSeparated(found, value, version);
   }
 
-  /** Reads the missing values. The caller must hold the version. */
+  /** Reads the values that were not cached. The caller must retain the store version, so that the value files stay open. */
   async readMissing(reader: DiskReader): Promise<void> {
     for (let start = 0; start < this.#missing.length; start += READS_AT_ONCE) {
       const reads = this.#missing.slice(start, start + READS_AT_ONCE).map(async ({ file, pointers, entries }) => {
@@ -102,7 +101,7 @@ export class EntryBatch {
     entries.push(entry);
   }
 
-  /** Extends the last read of the file by these bytes, or plans another one. */
+  /** Extends the file's last planned read to cover `start` to `end` if they are close to it. Otherwise plans a new read. */
   #readFor(file: ValueFile, start: number, end: number): MissingValues {
     const last = (this.#lastMissing ??= new Map<ValueFile, MissingValues>()).get(file);
     if (last !== undefined && Math.max(start - last.end, last.start - end) <= MAX_GAP_BYTES) {

@@ -1,4 +1,4 @@
-/** Looks a key up in a version as of a sequence. */
+/** Looks up a key in one version of the store, ignoring entries that are newer than a given sequence. */
 
 import { copyBytes } from '../base/bytes.ts';
 import { checkBytes } from '../base/check-arguments.ts';

@@ -8,11 +8,11 @@ const interleave = (low: string, high: string) => ({
   ranges: heads.map((head) => ({ gte: bytes(head + low), lt: bytes(head + high) })),
   headBytes: 1,
 });
-/** The first letter of a key is its head, and each number has one head. The tests do not scan the keys with head `e`. */
+/** The first letter of a key is the prefix that `headBytes` skips. The tests do not scan the keys that begin with `e`. */
 const keyOf = (number: number): string => `${'abcde'[number % 5]}${String(number).padStart(2, '0')}`;
 
 describe('interleaved ranges', () => {
-  it('return the live entries of memtables and runs, ordered by their keys without the head', {
+  it('return the live entries of memtables and runs, ordered by the key bytes after `headBytes`', {
     tags: 'thorough',
   }, async () => {
     const step = fc.record({ number: fc.nat({ max: 59 }), kind: fc.nat({ max: 11 }) });
@@ -54,7 +54,7 @@ describe('interleaved ranges', () => {
     );
   });
 
-  it('count skipped tombstones across all ranges, cache their first blocks, and reject seek()', async () => {
+  it('count the skipped tombstones of all ranges, cache the first block of each range, and reject seek()', async () => {
     await using engine = await openOn(new CrashableFileSystem());
     for (let number = 0; number < 60; number++) await engine.put(bytes(keyOf(number)), bytes('value'));
     await engine.flush();

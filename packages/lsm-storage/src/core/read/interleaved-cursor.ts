@@ -1,6 +1,6 @@
 /**
- * Merges several key ranges of a version, and orders their keys by the bytes after a head of fixed length. So a store
- * whose keys begin with a shard number can be read in the order of the rest. It behaves like a {@link MergeCursor}.
+ * Merges several key ranges of a version, and orders their keys while ignoring a prefix of fixed length (the head). So a store whose
+ * keys begin with a shard number can be read in the order of the remaining bytes. It behaves like a {@link MergeCursor}.
  */
 
 import { compareBytes } from '../base/bytes.ts';

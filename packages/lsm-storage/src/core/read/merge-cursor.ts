@@ -27,7 +27,7 @@ export class MergeCursor {
   readonly #hasRanges: boolean;
   readonly #direction: 1 | -1;
 
-  /** Reads the version as of a sequence. Skips the runs that `isBeyond` places entirely past the end of the scan. */
+  /** Ignores entries with a sequence above `upTo`. Skips the runs for which `isBeyond` is true: they lie past the end of the scan. */
   constructor(
     version: StoreVersion,
     start: CursorStart,
@@ -54,7 +54,6 @@ export class MergeCursor {
     return false;
   }
 
-  /** Loads the needed blocks synchronously. */
   supplySync(): void {
     for (const cursor of this.#runs) cursor.supplySync();
   }
@@ -76,7 +75,7 @@ export class MergeCursor {
     const source = this.#cursors[first] as Source;
     const entry = source.current as FoundEntry;
     source.advance();
-    // Older sources may have the key too.
+    // Advance the older sources that have the same key too, so that their outdated entries are not returned.
     for (let i = first + 1; i < this.#cursors.length; i++) {
       const cursor = this.#cursors[i] as Source;
       const { key } = cursor;
@@ -87,7 +86,7 @@ export class MergeCursor {
       : entry;
   }
 
-  /** Returns the source with the next key, the newest on a tie. */
+  /** Returns the index of the source with the next key. If several sources have that key, the newest wins. */
   #first(): number | undefined {
     let found: number | undefined;
     let key: Uint8Array | undefined;
@@ -101,7 +100,7 @@ export class MergeCursor {
     return found;
   }
 
-  /** True if a newer range tombstone covers the key. Then the older sources skip the whole range. */
+  /** True if a range tombstone of a newer source covers the key. In that case it also moves the older sources past the whole range. */
   #isCovered(key: Uint8Array, source: number): boolean {
     for (let i = 0; i < source; i++) {
       const range = this.#covers[i]?.(key);

@@ -14,7 +14,7 @@ export interface PresentEntry {
   readonly meta: Uint8Array;
   readonly deadline: number;
   readonly isTombstone: boolean;
-  /** The value, if it was read ahead. */
+  /** The value if `needsValue` was set and the entry came from a run. Otherwise `presentValue` reads it on demand. */
   readonly value: Uint8Array | undefined;
 }
 
@@ -50,7 +50,7 @@ export function presentEntry(
   return entry instanceof Promise ? version.heldDuring(entry).then((each) => ({ runs, entry: each })) : entry;
 }
 
-/** Reads the value of the entry synchronously, unless it was read ahead. */
+/** Returns the entry's value. Reads it synchronously if `presentEntry` has not loaded it. */
 export function presentValue(version: StoreVersion, key: Uint8Array, entry: PresentEntry): Uint8Array | undefined {
   if (entry.value !== undefined) return entry.value;
   // Look the key up again, because other lookups may have reused the entry's memory. This is rare: few callers need the value.

@@ -1,4 +1,4 @@
-/** Converts the bounds of a scan into a cursor start and an end test. */
+/** Converts the bounds of a scan into the cursor's start position and a function that detects the end of the range. */
 
 import { compareBytes, copyBytes } from '../base/bytes.ts';
 import { checkBytes } from '../base/check-arguments.ts';
@@ -9,7 +9,7 @@ import type { CursorStart } from '../entries/versioned-entry.ts';
 import type { RunDescription } from '../ports/manifest.ts';
 
 export interface PrefixedRange extends ScanRange {
-  /** Only keys that begin with these bytes. It narrows the other bounds. */
+  /** Limits the scan to keys that begin with these bytes. The other bounds still apply. */
   readonly prefix?: Uint8Array;
 }
 

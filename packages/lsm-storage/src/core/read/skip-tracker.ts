@@ -8,7 +8,7 @@ import { successorOf } from '../entries/key-ranges.ts';
 import type { CursorStart } from '../entries/versioned-entry.ts';
 import type { Boundary, EmptyStretches, ScanMoment } from '../store/empty-stretches.ts';
 
-/** Below this many skipped entries, skipping them one by one is as fast as looking for a known empty stretch. */
+/** A stretch is recorded only if it has at least this many dead entries. Skipping fewer one by one is as fast as looking it up. */
 const MIN_SKIPPED = 32;
 
 const NO_BYTES: Uint8Array = new Uint8Array(0);
@@ -18,12 +18,12 @@ export class SkipTracker {
   readonly #moment: ScanMoment;
   readonly #reverse: boolean;
   #isUnderWay = false;
-  /** The start and the current position. `#lastKey` is the last key skipped since `#place` was updated. */
+  /** Where the skipping began, and how far it has come. `#place` is updated lazily from `#lastKey`, the last skipped key. */
   #start: Boundary;
   #place: Boundary;
   #lastKey: Uint8Array | undefined;
   #passed = 0;
-  /** The skipped entries that were outside known stretches. */
+  /** The number of entries skipped one by one. Unlike `#passed`, it excludes the entries of stretches that were jumped over. */
   #looked = 0;
 
   /** Without `stretches`, the tracker only counts the skipped entries. */
@@ -38,7 +38,7 @@ export class SkipTracker {
     return this.#isUnderWay ? this.#looked : 0;
   }
 
-  /** Starts a scan. Returns the first position at which an entry can be. */
+  /** Starts a scan. Returns `start`, or the far end of a known empty stretch if `start` lies in one. */
   begin(start: CursorStart): CursorStart {
     const { key, inclusive } = start;
     if (key === undefined) this.#beginAt(this.#reverse ? undefined : NO_BYTES);
@@ -57,7 +57,7 @@ export class SkipTracker {
     return (this.#looked & (this.#looked - 1)) === 0 ? this.#leap() : undefined;
   }
 
-  /** Called when the scan returns an entry or ends. */
+  /** Records the skipped keys as an empty stretch if there were enough. Call it when the scan returns an entry or ends. */
   end(): void {
     if (this.#looked > 0 && this.#passed >= MIN_SKIPPED) {
       const [start, place] = [this.#start, this.#catchUp()];

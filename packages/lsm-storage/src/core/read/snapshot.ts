@@ -27,7 +27,7 @@ export class Snapshot extends StoreReads {
   readonly #assertOpen: () => void;
   #released = false;
 
-  /** Holds the version until it is released. */
+  /** Retains the version until `release` is called, so that its files and memtables stay readable. */
   constructor({ version, upTo, clock, underWay, readQueue, trustsCaller, assertOpen }: SnapshotSource) {
     super();
     this.version = version;

@@ -40,7 +40,7 @@ export interface IteratorOptions extends PrefixedRange, ReadOptions {
   readonly passes?: (key: Uint8Array, meta: Uint8Array) => boolean;
   /** The time, in milliseconds since 1970, that deadlines are compared with. Default: the creation of the iterator. */
   readonly now?: number;
-  /** Reads these ranges as one, in the order of their keys without a head. Give no other bounds, and do not `seek`. */
+  /** Merges these ranges into one scan, ordered by the key bytes after `headBytes`. Give no other bounds, and do not `seek`. */
   readonly interleave?: Interleaving;
 }
 
@@ -78,7 +78,7 @@ export class StorageIterator implements IterableIterator<KeyedEntry>, AsyncItera
   readonly #interleave: Interleaving | undefined;
   readonly #start: CursorStart;
   readonly #isBeyond: (key: Uint8Array) => boolean;
-  /** Set only if the scan hides tombstones. */
+  /** Tracks the skipped dead entries. It is `undefined` with the option `tombstones`, because that scan must see every tombstone. */
   readonly #skips: SkipTracker | undefined;
   readonly #windows: BlockWindows = new BlockWindows();
   #cursor: MergeCursor | InterleavedCursor | undefined;
@@ -87,7 +87,7 @@ export class StorageIterator implements IterableIterator<KeyedEntry>, AsyncItera
   #closed = false;
   #stepping = false;
 
-  /** The iterator holds the version until it is closed. */
+  /** Retains the version until the iterator is closed, so that compactions do not remove its files. */
   constructor(source: IteratorSource, options: IteratorOptions) {
     const { start, isBeyond } = boundsOf(options);
     checkCallback('passes', options.passes);
@@ -102,7 +102,8 @@ export class StorageIterator implements IterableIterator<KeyedEntry>, AsyncItera
     this.#start = start;
     this.#isBeyond = isBeyond;
     this.#left = options.limit ?? Infinity;
-    // Consecutive entries of interleaved ranges are no neighbours in the store, so they form no empty stretch.
+    // Do not use empty stretches for interleaved ranges: consecutive entries are not adjacent in the store, so live keys may lie
+    // between them.
     const stretches = this.#interleave === undefined ? source.version.emptyStretches : undefined;
     if (!this.#tombstones) this.#skips = new SkipTracker(stretches, source, this.#start.reverse);
     source.version.retain();
@@ -146,7 +147,7 @@ export class StorageIterator implements IterableIterator<KeyedEntry>, AsyncItera
     return taken instanceof Promise ? taken.then(([entry]) => entry) : taken[0];
   }
 
-  /** Like `nextv`, but reads as `take` does. */
+  /** Like `nextv`, but returns a promise if some data must be read from disk, as `take` does. */
   takeMany(count: number, bytes: number = Infinity): MaybePromise<KeyedEntry[]> {
     if (this.#closed) return [];
     this.#assertReady();
@@ -266,7 +267,7 @@ export class StorageIterator implements IterableIterator<KeyedEntry>, AsyncItera
     return true;
   }
 
-  /** Pins the version until its reads end, even if the iterator is closed earlier. */
+  /** Finishes a batch with asynchronous reads. Retains the version meanwhile, so its files stay open even if the iterator is closed. */
   async #complete(batch: EntryBatch): Promise<KeyedEntry[]> {
     const { version, reader } = this.#source;
     this.#stepping = true;

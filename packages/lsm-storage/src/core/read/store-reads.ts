@@ -81,7 +81,7 @@ export abstract class StoreReads {
     return this.#lookUpSync(entryOf, key, now);
   }
 
-  /** Like `getEntrySync`, but reads as `get` does. */
+  /** Like `getEntrySync`, but returns a promise if it must read from disk, as `get` does. */
   getEntry(key: Uint8Array, now?: number, options?: LookupOptions): MaybePromise<Entry | undefined> {
     return this.#lookUp(entryOf, key, now, this.#readerFor(options), options?.latest);
   }
@@ -91,7 +91,7 @@ export abstract class StoreReads {
     return this.#lookUpSync(metaOf, key, now);
   }
 
-  /** Estimates the bytes on disk of a key range, without memtables. Its reads give way to requests. */
+  /** Estimates the bytes on disk of a key range, without memtables. Its disk reads have a lower priority than those of requests. */
   async estimateBytes(from: Uint8Array, to: Uint8Array | undefined): Promise<number> {
     this.assertOpen();
     checkBytes('key', from);
@@ -108,7 +108,7 @@ export abstract class StoreReads {
     return this.underWay.during(() => version.heldDuring(sum()));
   }
 
-  /** Like `getMeta`, but reads as `get` does. */
+  /** Like `getMeta`, but returns a promise if it must read from disk, as `get` does. */
   readMeta(key: Uint8Array, now?: number, options?: LookupOptions): MaybePromise<EntryMeta | undefined> {
     return this.#lookUp(metaOf, key, now, this.#readerFor(options), options?.latest);
   }
@@ -118,7 +118,7 @@ export abstract class StoreReads {
     return this.#lookUpSync(isThere, key, now);
   }
 
-  /** Like `hasSync`, but reads as `get` does. */
+  /** Like `hasSync`, but returns a promise if it must read from disk, as `get` does. */
   has(key: Uint8Array, now?: number, options?: LookupOptions): MaybePromise<boolean> {
     return this.#lookUp(isThere, key, now, this.#readerFor(options), options?.latest);
   }
@@ -146,7 +146,7 @@ export abstract class StoreReads {
     return waiting.length === 0 ? values : Promise.all(waiting).then(() => values);
   }
 
-  /** See {@link StorageIterator}; it must be closed. `for await` reads what is not in memory off the calling thread. */
+  /** Creates a {@link StorageIterator}, which the caller must close. With `for await`, its disk reads do not block the calling thread. */
   iterator(options: IteratorOptions = {}): StorageIterator {
     this.assertOpen();
     const { version, upTo, underWay } = this;
@@ -156,7 +156,10 @@ export abstract class StoreReads {
     return new StorageIterator({ version, upTo, now, underWay, reader, assertOpen: () => this.assertOpen() }, options);
   }
 
-  /** Iterates synchronously in key order, as of the first step. Read it to the end, or leave it with `break`. */
+  /**
+   * Iterates synchronously in key order, over the state at the first step. Read it to the end or leave it with `break`, or it keeps its
+   * files pinned.
+   */
   *scan(options: IteratorOptions = {}): IterableIterator<KeyedEntry> {
     const iterator = this.iterator(options);
     try {

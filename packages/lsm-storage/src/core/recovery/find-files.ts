@@ -26,21 +26,21 @@ import type { ManifestState } from '../ports/manifest.ts';
 export interface FoundFiles {
   /** The numbers of the segments, ascending. */
   readonly segments: readonly number[];
-  /** The members of `segments` whose number the replay needs, but whose header is not a segment header. */
+  /** The members of `segments` that have the number of a needed segment but no segment header. Replay treats them as damage. */
   readonly strange: readonly number[];
-  /** The first segment whose identity differs from the one that the manifest records for it, if any. */
+  /** The first segment whose identity differs from the manifest's record, if any. An opening that the manifest does not know wrote it. */
   readonly foreign: number | undefined;
   /** The runs and value files that the manifest does not name. */
   readonly orphans: readonly string[];
-  /** The markers of obsolete runs. */
+  /** The names of the empty marker files that flag run files as obsolete. */
   readonly markers: readonly string[];
   /** No new file may have a number below this one. */
   readonly nextFileNumber: number;
-  /** True if {@link DROPPED_FILE} exists. */
+  /** True if the marker {@link DROPPED_FILE} exists, which means that range deletions left much garbage in the value files. */
   readonly hasDroppedValues: boolean;
 }
 
-/** Numbers from here on are probably an application's timestamps in seconds. No store creates this many files. */
+/** A number in a file name that is at least this large is probably an application's Unix time. No store creates this many files. */
 const FIRST_TIME = 1_000_000_000;
 
 export async function findFiles(fileSystem: FileSystem, state: ManifestState): Promise<FoundFiles> {
@@ -71,7 +71,7 @@ export async function isOwn(
   return mayBeOwn(kind, number, header) || numberIn(header) === number;
 }
 
-/** True if a run or value file may belong to the store. A crash can leave an empty one. */
+/** True if a run or value file may belong to the store. An empty file may too, because a crash can leave one. */
 function mayBeOwn(kind: FileKind, number: number, header: Uint8Array): boolean {
   return beginsAs(kind, header) && (number < FIRST_TIME || !isEmpty(header));
 }
@@ -101,7 +101,7 @@ async function findSegments(
     if (foreign !== undefined || openings === undefined || number < oldestSegment) continue;
     if (isWhole(header) && originOf(header).identity !== identityOf(openings, number)) foreign = number;
   }
-  // The replay cannot skip a file that has the number of a needed segment, or of the next one.
+  // A foreign file with the number of a needed segment, or of the next one, may be a damaged segment. So the replay must report it.
   const strange = others.filter((number) => {
     return number >= oldestSegment && number <= Math.max(oldestSegment - 1, ...segments) + 1;
   });

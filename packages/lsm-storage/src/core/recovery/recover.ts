@@ -44,9 +44,9 @@ export async function recover(use: StoreDependencies, options: ResolvedOptions):
     const { recovered } = replayed;
     const opening = nextOpening(state.openings ?? [], recovered.nextSegment, use.clock.now());
     const store = new Store(use, { memtable, ...files }, state, found.nextFileNumber, opening);
-    // The manifest must know that the log is shorter now. Otherwise the next opening misses the segments that were set aside.
+    // Record the shortened log in the manifest. Otherwise the next open would report the segments that were set aside as missing.
     if (replayed.report.stoppedAt !== undefined && !options.readOnly) await store.recordOpening();
-    // The log removes segments that are not needed any more, the oldest first. If one cannot be removed, it tries again later.
+    // Hand the obsolete segments to the log too. It removes them, oldest first, and retries later if a removal fails.
     const unneeded = options.readOnly ? [] : found.segments.filter((number) => number < state.oldestSegment);
     const segments = [...unneeded.map((number) => ({ number, bytes: 0 })), ...recovered.segments];
     const onDisk = { ...recovered, segments };

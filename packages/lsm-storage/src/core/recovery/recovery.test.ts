@@ -72,7 +72,7 @@ describe('recovery of the log', () => {
     for (const torn of [new Uint8Array(0), new Uint8Array(10), new Uint8Array(500)]) {
       const disk = await crashedDisk(5);
       const last = (await segmentsOf(disk)).at(-1)!;
-      // A segment loses its preallocated zeros before the next segment begins.
+      // Strip the preallocated zeros, as the engine does before it creates the next segment.
       disk.place(last, withoutRoom(disk.contents(last)));
       const next = segmentFileName(segmentNumbers(await disk.list('')).at(-1)! + 1);
       disk.place(next, torn);

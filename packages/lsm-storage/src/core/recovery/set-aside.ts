@@ -1,12 +1,12 @@
-/** Keeps what a point-in-time recovery cannot replay, in `*.lost` files. The engine never reads or removes these. */
+/** Saves the data that a point-in-time recovery cannot replay in `*.lost` files. The engine never reads or removes these files. */
 
 import { lostFileName, segmentFileName } from '../io/file-names.ts';
 import { replaceFile, withFile } from '../io/with-file.ts';
 import type { FileSystem } from '../ports/file-system.ts';
 
 /**
- * Sets segments aside and returns the names of their lost files. The first `keptBytes` of the `damaged` segment stay. The
- * damaged segment is changed last, so this can be repeated after a crash.
+ * Renames segments to `*.lost` files, and returns the new names. The `damaged` segment keeps its first `keptBytes`, and only its rest
+ * is moved. It is truncated last, so that this can be repeated after a crash.
  */
 export async function setAside(
   fileSystem: FileSystem,
@@ -34,7 +34,7 @@ export async function setAside(
   return lostFiles;
 }
 
-/** Sets whole files aside, durably, and returns the names of their lost files. */
+/** Durably renames whole files to `*.lost` files, and returns the new names. */
 export async function setFilesAside(fileSystem: FileSystem, names: readonly string[]): Promise<string[]> {
   const lostFiles: string[] = [];
   for (const name of names) {
@@ -46,7 +46,7 @@ export async function setFilesAside(fileSystem: FileSystem, names: readonly stri
   return lostFiles;
 }
 
-/** A name under which a file can be set aside. */
+/** Returns the first `*.lost` name for this file that is not taken yet. */
 export async function freeLostName(fileSystem: FileSystem, name: string): Promise<string> {
   for (let copy = 1; ; copy++) {
     const lost = lostFileName(name, copy);

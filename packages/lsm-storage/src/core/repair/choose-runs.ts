@@ -12,14 +12,14 @@ export interface FoundRun {
   readonly run: RunDescription;
   /** True if all value files that it points to exist. */
   readonly complete: boolean;
-  /** The smallest range with all its entries and range tombstones. */
+  /** The smallest key range that contains all entries and range tombstones of the file. */
   readonly keys: KeyRange;
-  /** Absent unless the file is a fragment. It includes `keys`. */
+  /** The key range that a fragment covers, which includes `keys`. Absent if the file is a whole run. */
   readonly window?: KeyRange | undefined;
 }
 
 export interface LiveRun extends FoundRun {
-  /** The parts of its window that no fragment has replaced. Absent if none of its keys is replaced. */
+  /** The key ranges in which no compaction output has replaced this file. Absent if no part of the file is replaced. */
   readonly remaining?: readonly KeyRange[];
 }
 

@@ -198,7 +198,7 @@ describe('cutOut is refused', () => {
     await engine.close();
   });
 
-  it('by lossOf() for the log or the manifest, and is a no-op for an intact or unknown file', async () => {
+  it('for the log or the manifest, which lossOf() rejects, and does nothing for an intact or unknown file', async () => {
     const layers = await layeredStore();
     const { disk, engine } = await openLayers(layers);
     const [segment = ''] = await filesOf(disk, '.log');

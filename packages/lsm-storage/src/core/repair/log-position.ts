@@ -10,7 +10,7 @@ import type { FileSystem } from '../ports/file-system.ts';
 import type { Opening } from '../ports/manifest.ts';
 
 export interface LogPosition {
-  /** `undefined` if there is no log. */
+  /** The segment at which replay starts, or `undefined` if there is no log. */
   readonly oldestSegment: number | undefined;
   /** All entries up to this sequence were flushed before the earlier segments were removed. */
   readonly flushedSequence: number;
@@ -37,7 +37,7 @@ export async function findLogPosition(
     const found = await describeSegment(fileSystem, segment);
     const { identity = identityOf(openings, segment) } = found;
     if (identity !== identityOf(openings, segment)) openings.push({ firstSegment: segment, identity });
-    // A file that does not begin as a segment may be an application's: the log must not begin with it.
+    // The log must not start at a file without a valid segment header, because that file may belong to an application.
     const mayBegin = !follows && found.identity !== undefined;
     if (mayBegin && last <= flushedSequence && (found.first ?? 0) <= flushedSequence + 1) {
       oldestSegment = segment;
@@ -56,7 +56,7 @@ interface FoundSegment {
   readonly identity: number | undefined;
 }
 
-/** Describes the readable frames. The first sequence of a seal is that of the next entry. */
+/** Returns the first and last sequence of a segment's readable frames. A seal frame carries the sequence of the next entry. */
 function describeSegment(fileSystem: FileSystem, segment: number): Promise<FoundSegment> {
   return withFile(fileSystem, segmentFileName(segment), 'read', async (file) => {
     let first: number | undefined;

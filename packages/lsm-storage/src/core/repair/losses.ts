@@ -20,7 +20,7 @@ import type { Store } from '../store/store.ts';
 import { ValueFile } from '../value-file/value-file.ts';
 import { readAtPace, type VerifyDependencies, type VerifyOptions } from './verify.ts';
 
-/** The effect of damage to a file, as plain data, at the time of the search. */
+/** The data that damage to one file had made unreadable when `lossOf` ran. It is plain data. */
 export interface Loss {
   /** The file that was searched, as `CorruptionError.file` names it. */
   readonly file: string;
@@ -34,7 +34,7 @@ export interface Loss {
   readonly runs: readonly RunLoss[];
 }
 
-/** Reads the file and, for a value file, the runs that point to it. */
+/** Finds the lost keys by reading the damaged file and, if it is a value file, the runs that point to it. */
 export async function lossOf(use: VerifyDependencies, file: string, options: VerifyOptions): Promise<Loss> {
   checkType('the file', file, 'string');
   const runs = await readAtPace(use, options, searchFor(file, use.store));

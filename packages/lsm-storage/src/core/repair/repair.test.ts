@@ -17,7 +17,7 @@ import { wrapFileSystem } from '../../testing/wrapped-file-system.ts';
 import { StorageError } from '../base/errors.ts';
 import { runFileName, valueFileName } from '../io/file-names.ts';
 
-/** The step between the disk calls at which the power is cut. */
+/** The power is cut at every n-th disk call. A soak run tries every call. */
 const EVERY = soak.on ? 1 : 3;
 
 async function contentsOn(disk: CrashableFileSystem): Promise<Map<string, string>> {
@@ -291,7 +291,7 @@ describe('repair', { timeout: soak.timeout }, () => {
     expect(await contentsOn(disk)).toEqual(new Map([['key', 'value']]));
   });
 
-  it('leaves a gap in the needed segments, so that open() rejects the store', async () => {
+  it('does not hide a missing log segment, so that open() still rejects the store', async () => {
     const { disk } = await closedStore();
     const engine = await openOn(disk, FILLED_OPTIONS);
     await engine.put(bytes('later'), bytes('v'));

@@ -118,7 +118,7 @@ class Repair {
     const live = await this.#completed(chosen);
     const referenced = new Set(live.flatMap((run) => run.references.map(({ file }) => file)));
     const valueFiles = [...this.#valueFiles.values()].filter(({ number }) => referenced.has(number));
-    // A value file that no live run points to may belong to a lost run.
+    // If a run was lost, set the unreferenced value files aside too: they may hold its values, and the next open would delete them.
     const others = [...this.#valueFiles.keys()].filter((number) => !referenced.has(number));
     for (const number of this.#runLost ? others : [])
       this.#damaged.set(valueFileName(number), 'no live run points to it');

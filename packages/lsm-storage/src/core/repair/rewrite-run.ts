@@ -42,7 +42,7 @@ export async function rewriteRun(
   }
 }
 
-/** Returns how many entries were left out. */
+/** Copies the entries within `keys`, and returns how many of them it dropped because their value file is lost. */
 async function copyEntries(
   scanner: RunScanner,
   writer: RunWriter,

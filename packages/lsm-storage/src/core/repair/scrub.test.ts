@@ -45,7 +45,7 @@ describe('a scrub', () => {
     await engine.close();
   });
 
-  it('finds damage in the segment that the log is writing, and a flush removes it', async () => {
+  it('finds damage in the segment that the log is writing, and a flush removes the damaged segment', async () => {
     const disk = new CrashableFileSystem();
     const engine = await openOn(disk);
     await engine.put(Uint8Array.of(1), new Uint8Array(200).fill(7));

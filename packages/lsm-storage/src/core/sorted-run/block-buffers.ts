@@ -1,6 +1,6 @@
 /**
- * Opens blocks for a cursor in two alternating buffers. One is not enough, because the cursor may enter the next block
- * before its caller reads the last entry of the current one.
+ * Decodes blocks for a cursor into two alternating buffers. One is not enough, because the cursor may enter the next block before its
+ * caller reads the last entry of the current one.
  */
 
 import type { Place } from '../base/byte-reader.ts';
@@ -9,14 +9,14 @@ import { openBlockInto, rawLengthOf, storedBytesOf } from '../block-file/block.t
 import type { Codec } from '../ports/codec.ts';
 import { EntriesBlock } from './entries-block.ts';
 
-/** Larger buffers are not reused. */
+/** Buffers above this size are not reused, so that one huge block does not keep its memory for the life of the cursor. */
 const MAX_KEPT_BYTES = 256 * 1024;
 
 export class BlockBuffers {
   #last: EntriesBlock | undefined;
   #lastButOne: EntriesBlock | undefined;
 
-  /** Opens a checked block. It stays valid until two more blocks are opened. */
+  /** Decodes a block whose checksum is already verified. The result stays valid until two more blocks are decoded. */
   open(block: Uint8Array, codec: Codec, place: Place): EntriesBlock {
     const length = rawLengthOf(block);
     const passed = this.#lastButOne;

@@ -97,12 +97,12 @@ export class BlockIndex {
     return this.#offsets.length - 1;
   }
 
-  /** Its size in memory. */
+  /** The size of this index in memory. */
   get bytes(): number {
     return this.#separators.bytes + this.#offsets.byteLength + NOTE_BYTES * this.noted.length;
   }
 
-  /** The one block of the page that can hold the key. */
+  /** Returns the number of the only block of this page that may contain `key`. */
   blockFor(key: Uint8Array): number {
     return this.#separators.notGreater(key);
   }

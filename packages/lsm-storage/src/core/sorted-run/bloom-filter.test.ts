@@ -33,7 +33,7 @@ describe('bloom filter', () => {
     expect(BloomFilter.bytesFor(0)).toBe(64);
   });
 
-  it('sets the bits of the frozen format for a known key', () => {
+  it('sets exactly the bits that the on-disk format prescribes for a known key', () => {
     const filter = new BloomFilter(new Uint8Array(128));
     filter.add(hashOf('frozen'));
     const bits = [...filter.bytes].flatMap((byte, at) =>

@@ -46,7 +46,7 @@ export class BloomFilter {
     }
   }
 
-  /** False means that the key was never added. */
+  /** Returns false only if the key was never added. True may be a false positive. */
   mayContain(hash: number): boolean {
     const base = this.#blockOf(hash);
     let bits = finish(hash);

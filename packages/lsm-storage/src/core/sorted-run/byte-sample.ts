@@ -10,9 +10,9 @@ import { bytesOf, type RunOutline } from '../manifest/run-outline.ts';
 import type { RunBlocks } from './run-blocks.ts';
 import { GOLDEN_RATIO } from './sample-keys.ts';
 
-/** A sample has about this many entries for the bytes of the run, and as many for those in value files. */
+/** About this many entries are picked by their bytes in the run, and as many again by their bytes in value files. */
 const SAMPLED_ENTRIES = 256;
-/** The value bytes of the read blocks may differ from the manifest's by this share of the run and its values. */
+/** A sample is accepted if its estimate of the value bytes is off by at most this share of the run's size, values included. */
 const TOLERANCE = 0.02;
 const GROWTH = 4;
 
@@ -39,8 +39,8 @@ export function weightOf(sample: ByteSample, matches: (entry: WeighedEntry) => b
 export type Weight = Pick<WeighedEntry, 'runBytes' | 'valueBytes'>;
 
 /**
- * Reads more and more blocks, until they account for the value bytes that the manifest lists. It reads no value. Resolves
- * to `undefined` if it was cancelled.
+ * Samples ever more blocks, until their estimate of the value bytes is close to the total in the manifest. It reads no value file.
+ * Resolves to `undefined` if it was cancelled.
  */
 export async function sampleByBytes(
   run: RunOutline,
@@ -78,7 +78,7 @@ export async function sampleByBytes(
   }
 }
 
-/** Picks entries at even distances in a series of bytes. */
+/** Picks about one entry in every `#strideBytes` bytes, so that larger entries are more likely to be picked. */
 class Stride {
   passedBytes = 0;
   readonly #strideBytes: number;

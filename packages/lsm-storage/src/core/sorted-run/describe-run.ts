@@ -11,7 +11,7 @@ import { RunPagesWriter } from './run-pages.ts';
 import type { RunScanner } from './run-scanner.ts';
 import { RunSummary } from './run-summary.ts';
 
-/** The scanner must be at its start. Value files are described separately. */
+/** Returns the description and index pages of a run, but not of its value files. The scanner must not have read any block yet. */
 export async function describeRun(scanner: RunScanner): Promise<AddedRun> {
   const pages: RunPage[] = [];
   return { run: await examineRun(scanner, (page) => pages.push(page)), pages, valueFile: undefined };

@@ -17,7 +17,7 @@ export class EntriesBlockWriter {
   #prefixLength = 0;
   /** The size of all entries without prefix compression. */
   #bytes = 0;
-  /** The size of the entries with inline values without prefix compression, and their number. */
+  /** The total size, without prefix compression, and the number of the entries whose values are stored in the block itself. */
   #inlineBytes = 0;
   #inlineCount = 0;
 
@@ -56,7 +56,7 @@ export class EntriesBlockWriter {
     return this.#entries.at(-1)?.key;
   }
 
-  /** Keys ascend strictly. The bytes of the entry must not change before the block is finished. */
+  /** Keys must be added in strictly ascending order. The entry is not copied, so it must not change before the block is finished. */
   add(entry: RunEntry): void {
     const { key, meta, value } = entry;
     const first = this.#entries[0]?.key;

@@ -1,4 +1,4 @@
-/** A cursor over the files of one run. It has the contract of a {@link RunCursor}. */
+/** A cursor over a run that consists of several files. It behaves like a {@link RunCursor}. */
 
 import type { CursorStart, FoundEntry } from '../entries/versioned-entry.ts';
 import type { DiskReader } from '../io/read-queue.ts';
@@ -10,12 +10,12 @@ export class FragmentsCursor {
   readonly #indexFor: (key: Uint8Array) => number;
   readonly #step: 1 | -1;
   readonly #lends: boolean;
-  /** The last file in the cursor's direction. */
+  /** The index of the file that the cursor visits last. */
   readonly #lastIndex: number;
   #index: number;
   #cursor: RunCursor;
 
-  /** `indexFor` returns the only file that can have a key. */
+  /** `indexFor(key)` returns the index of the only file that may contain `key`. */
   constructor(files: readonly SortedRun[], indexFor: (key: Uint8Array) => number, start: CursorStart) {
     this.#files = files;
     this.#indexFor = indexFor;

@@ -12,7 +12,7 @@ function candidates(index: HashIndex, wanted: number): number[] {
 }
 
 describe('hash index', () => {
-  it('yields every added entry for its hash, and only entries with the same upper half, each once', () => {
+  it('yields every added entry for its hash, and only entries whose hash has the same upper 16 bits, each once', () => {
     fc.assert(
       fc.property(fc.array(hash, { minLength: 1, maxLength: 200 }), hash, (hashes, other) => {
         const index = new HashIndex(hashes.length);

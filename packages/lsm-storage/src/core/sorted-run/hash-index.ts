@@ -8,7 +8,7 @@
  * A lookup that has the hash already touches one cache line, where a binary search touches eight or nine.
  */
 
-/** The minimum number of entries for an index: with fewer, a search by key heads is as fast. The maximum is what 16 bits can number. */
+/** Smaller blocks get no index, because a binary search is as fast. Blocks above the maximum get none, because a slot has 16 index bits. */
 const MIN_ENTRIES = 200;
 const MAX_ENTRIES = 0xffff;
 
@@ -37,7 +37,7 @@ export class HashIndex {
     slots[slot] = (hash & 0xffff0000) | (index + 1);
   }
 
-  /** The first slot, from `from` on, of an entry whose key may have this hash; -1 if there is none. */
+  /** Returns the first slot at or after `from` whose entry may have this hash, or -1 if there is none. */
   next(hash: number, from: number = hash): number {
     const slots = this.#slots;
     const mask = slots.length - 1;
@@ -48,13 +48,13 @@ export class HashIndex {
     }
   }
 
-  /** Returns the entry index in a slot from `next`. */
+  /** Returns the index of the entry in a slot that `next` has returned. */
   indexAt(slot: number): number {
     return ((this.#slots[slot] as number) & 0xffff) - 1;
   }
 }
 
-/** Uses a shift, because V8 stores the result of `**` as an object: the cache would keep one for each of its blocks. */
+/** Uses a shift instead of `**`, whose result V8 stores as a heap object. Each cached block would keep one such object alive. */
 function slotsFor(count: number): number {
   return 1 << Math.ceil(Math.log2((count * 3) / 2 + 1));
 }

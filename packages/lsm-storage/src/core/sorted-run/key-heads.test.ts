@@ -7,7 +7,7 @@ const key = fc.array(fc.constantFrom(0, 1, 127, 128, 255), { maxLength: 6 }).map
 const head = (bytes: Uint8Array): number => headOf(bytes, 0, bytes.length);
 
 describe('key heads', () => {
-  it('never contradict the order of the keys', () => {
+  it('(the first bytes of keys, as numbers) never sort in the opposite order to their keys', () => {
     fc.assert(
       fc.property(key, key, (left, right) => {
         if (compareBytes(left, right) <= 0) expect(head(left)).toBeLessThanOrEqual(head(right));

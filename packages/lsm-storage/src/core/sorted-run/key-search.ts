@@ -9,7 +9,7 @@ import { headOf, headsBelow } from './key-heads.ts';
 /** The number of keys in a segment, whose heads fill one CPU cache line. Must be a power of two. */
 const SEGMENT = 16;
 
-/** The offset of the second head. It overlaps the first, which lacks one bit of its fourth byte. */
+/** The offset of a key's second head. It is 3 and not 4, because the first head has 31 bits and so lacks one bit of the fourth byte. */
 const NEXT_HEAD = 3;
 
 export class KeySearch {
@@ -60,12 +60,12 @@ export class KeySearch {
     return new KeySearch(concatBytes(keys), bounds);
   }
 
-  /** Its size in memory. */
+  /** The size of this search structure in memory. */
   get bytes(): number {
     return this.#rests.length + this.#bounds.byteLength + this.#table.byteLength;
   }
 
-  /** A copy of one of the keys. */
+  /** Returns a copy of the key at `index`, including the common prefix. */
   keyAt(index: number): Uint8Array {
     const shared = this.#sharedLength;
     const rest = this.#rests.subarray(this.#bounds[index], this.#bounds[index + 1]);
@@ -101,7 +101,7 @@ export class KeySearch {
     return low;
   }
 
-  /** `head` must not be smaller than the head of any key before the index. */
+  /** True if the key at `index` is at most `key`. Its head must be at least `head`, because any other head is taken to be greater. */
   #isNotGreater(index: number, head: number, key: Uint8Array): boolean {
     const at = this.#sharedLength + this.#segments + placeOf(index);
     if (this.#table[at] !== head) return false;
@@ -123,7 +123,7 @@ export class KeySearch {
     return length - left;
   }
 
-  /** Negative if every key here is smaller, positive if every one is greater, 0 if `key` has their common prefix. */
+  /** Returns a negative number if all stored keys are below `key`, a positive one if all are above, and 0 if `key` has their prefix. */
   #compareShared(key: Uint8Array): number {
     const length = this.#sharedLength;
     const compared = key.length < length ? key.length : length;

@@ -3,7 +3,7 @@ import { CrashableFileSystem } from '../../contract/index.ts';
 import { bytes, openOn } from '../../testing/store.ts';
 
 describe('estimateBytes', () => {
-  it('gives each key range its own bytes, although its neighbours in the file have far larger values', async () => {
+  it('is accurate for each key range, although its neighbours in the file have very different value sizes', async () => {
     const engine = await openOn(new CrashableFileSystem(), { blockBytes: 1024 });
     const kinds = { a: [3000, 100], b: [300, 20_000], c: [3, 100], d: [2, 50_000], e: [500, 5000] } as const;
     for (const [name, [length, size]] of Object.entries(kinds)) {

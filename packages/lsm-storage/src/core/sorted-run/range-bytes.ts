@@ -64,7 +64,7 @@ function placeIn(
   return andThen(blocks.pageForScan(page, source), ({ index }) => ({ page, index, number: choose(index) }));
 }
 
-/** The integer part of a coordinate is a page, and its fraction is the share of that page's blocks. */
+/** Expresses a block's place as one number: the page number, plus the share of that page's blocks that come before it. */
 function coordinateOf({ page, index, number }: BlockPlace, offset: number): number {
   return page + (number + offset) / index.blocks;
 }
@@ -93,7 +93,7 @@ function bytesIn(block: EntriesBlock, storedBytes: number, { from, to }: KeyRang
   return { runBytes: (storedBytes * ownBytes) / allBytes, valueBytes };
 }
 
-/** Measures the parts one after the other. */
+/** Adds up the sizes of the parts. It measures them one after the other. */
 function sumOf<Part>(
   parts: readonly Part[],
   measure: (part: Part) => MaybePromise<RangeBytes>,

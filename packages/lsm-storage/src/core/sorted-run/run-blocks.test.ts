@@ -16,7 +16,7 @@ const COMPRESSIBLE: RunContents = {
 };
 const LONG_BLOCKS = { ...PLAN, blockBytes: 4096, separateBytes: 10_000 };
 
-it('a cached block is found even through another copy of its index page', async () => {
+it('a lookup finds a cached block even through a second copy of the index page', async () => {
   const disk = new CrashableFileSystem();
   const { added, manifest } = await openRun(disk, { entries: [['key', 'value']] });
   const file = await BlockFile.open(disk, runFile(PLAN.run), added.run);
@@ -58,7 +58,7 @@ it('a block that a full cache holds compressed stays decompressed once it is rea
   const blocks = new RunBlocks(added.run, file, manifest, codec, new BlockCache(60_000));
   const { index } = await blocks.page(0, 'disk');
   for (let number = 0; number < index.blocks; number++) blocks.block(index, number, 'disk');
-  // Blocks that are opened for a single lookup share one scratch object.
+  // Blocks that are decoded for a single lookup share one scratch object.
   const stayOpen = (): boolean => {
     return blocks.block(index, index.blocks - 1, 'disk') !== blocks.block(index, index.blocks - 2, 'disk');
   };

@@ -28,25 +28,28 @@ import { KeySearch } from './key-search.ts';
 import { runFooterOf } from './run-footer.ts';
 import { OpenPage } from './run-pages.ts';
 
-/** The memory of one cache note. */
+/** The bytes of memory that one `Note` (a shortcut to a cache slot) takes. */
 const NOTE_BYTES = 8;
 
-/** The memory overhead of a view. */
+/** The bytes of memory that a `Uint8Array` object takes in addition to its contents. */
 const VIEW_BYTES = 96;
 
 /**
- * A cached block is either open (decompressed and parsed) or compressed. Compressed blocks take less memory, so more of them fit, and
- * decompressing one for each lookup is still far faster than reading and checking it.
+ * A cached block is either decoded (decompressed and parsed) or compressed. Compressed blocks take less memory, so more of them fit,
+ * and decompressing one for each lookup is still far faster than reading and checking it.
  */
 type CachedBlock = EntriesBlock | Uint8Array;
 
-/** One in this many lookups that decompress a cached block leaves it decompressed in the cache. This most likely picks a hot block. */
+/**
+ * Every n-th lookup that decompresses a cached block also caches the decoded form. Blocks that are read often are the likeliest to be
+ * hit.
+ */
 const OPENINGS_TO_STAY = 256;
 
-/** Scratch buffers for a block that is used within one call, in its stored and its open form. */
+/** Scratch buffers for a block that is needed only within one call: `stored` for its bytes on disk, `opened` for the decoded bytes. */
 const stored = new Scratch();
 const opened = new Scratch();
-/** The block in `opened`. A second lookup in the same block need not open it again. */
+/** The block that was last decoded into `opened`, kept so that a second lookup in the same block need not decode it again. */
 let last: EntriesBlock | undefined;
 /** The cache space and position that identify the block in `last`. */
 let lastSpace: CacheSpace<CachedBlock> | undefined;
@@ -102,7 +105,7 @@ export class RunBlocks {
     });
   }
 
-  /** Its size in memory outside the cache. */
+  /** The memory that this object takes, without its pages and blocks in the cache. */
   get bytes(): number {
     return this.#bounds.bytes + NOTE_BYTES * this.#notedPages.length;
   }
@@ -198,7 +201,7 @@ export class RunBlocks {
     const memory = this.#memory.take(this.#file.bytesOf(pointer));
     const block = await this.#file.read('entries', pointer, memory, reader);
     const content = storedBytesOf(block);
-    // Another lookup may have brought the block into the cache meanwhile.
+    // Another lookup may have cached the block meanwhile. In that case, do not cache it again.
     const slot = this.#blocks.slotAt(pointer.position);
     if (slot !== undefined) index.noted[number] = slot;
     const entries =
@@ -214,7 +217,7 @@ export class RunBlocks {
     return this.open(pointer, await this.#file.read('entries', pointer, undefined, reader));
   }
 
-  /** Returns a cached block for a cursor. A compressed block is opened in `buffers`. */
+  /** Returns a block for a cursor if it is cached. A compressed block is decoded into `buffers`. */
   blockForScan(pointer: BlockPointer, buffers: BlockBuffers, countsHit = false): EntriesBlock | undefined {
     const cached = countsHit ? this.#blocks.get(pointer.position) : this.#blocks.peek(pointer.position);
     if (cached === undefined) return undefined;
@@ -240,7 +243,7 @@ export class RunBlocks {
     });
   }
 
-  /** Checks the bytes of a whole block, and opens it. */
+  /** Verifies the checksum of a block that was read from disk, and decodes the block. */
   open(pointer: BlockPointer, block: Uint8Array, buffers: BlockBuffers = new BlockBuffers()): EntriesBlock {
     return this.#openIn(buffers, pointer, this.#file.check('entries', pointer, block));
   }
@@ -286,7 +289,7 @@ export class RunBlocks {
     );
   }
 
-  /** Opens a checked block that a lookup has read, and caches it if the policy admits it. Does not keep `block`. */
+  /** Decodes a verified block that a lookup has read, and caches it if the policy admits it. The caller may reuse `block` afterwards. */
   #openRead(index: BlockIndex, number: number, block: Uint8Array, content: StoredBytes): EntriesBlock {
     const pointer = index.pointer(number);
     const length = rawLengthOf(block);
@@ -299,19 +302,19 @@ export class RunBlocks {
     return entries;
   }
 
-  /** True if a checked block is cached in open form: it is not compressed, or half of the cache is empty. */
+  /** True if this verified block should be cached decoded: it is uncompressed anyway, or the cache would stay at most half full. */
   #staysOpen(block: Uint8Array): boolean {
     return isPlain(block) || this.#cache.hasRoomToSpare(rawLengthOf(block) + OVERHEAD_BYTES);
   }
 
-  /** `block` must be checked. */
+  /** Decodes a block into `buffers`. The caller must have verified its checksum. */
   #openIn(buffers: BlockBuffers, pointer: BlockPointer, block: Uint8Array): EntriesBlock {
     return buffers.open(block, this.#codec, { file: this.#file.path, offset: pointer.position });
   }
 
   /**
-   * Opens a block that is cached in compressed form. It stays open if there is room or it is hot; otherwise it is open
-   * for one lookup.
+   * Decodes a block that is cached compressed. The decoded form replaces it if the cache has room, and once in every
+   * {@link OPENINGS_TO_STAY} calls. Otherwise the result is valid for one lookup only.
    */
   #openCached(index: BlockIndex, number: number, block: Uint8Array): EntriesBlock {
     const pointer = index.pointer(number);
@@ -321,7 +324,7 @@ export class RunBlocks {
     return staysOpen ? this.#admit(index, number, content, length) : this.#openInScratch(pointer, content, length);
   }
 
-  /** Opens a checked block in scratch memory, for one lookup. */
+  /** Decodes a verified block into scratch memory, which the next lookup may overwrite. */
   #openInScratch(pointer: BlockPointer, content: StoredBytes, rawLength: number): EntriesBlock {
     lastSpace = undefined;
     const place = { file: this.#file.path, offset: pointer.position };
@@ -334,7 +337,7 @@ export class RunBlocks {
     return last;
   }
 
-  /** Opens a checked block and caches it. Does not keep `content`. */
+  /** Decodes a verified block and caches the result. The caller may reuse `content` afterwards. */
   #admit(index: BlockIndex, number: number, content: StoredBytes, length: number): EntriesBlock {
     const pointer = index.pointer(number);
     const place = { file: this.#file.path, offset: pointer.position };
@@ -347,7 +350,7 @@ export class RunBlocks {
     return entries;
   }
 
-  /** Caches a copy of a checked block in its stored form. */
+  /** Caches a copy of a verified block without decompressing it. */
   #admitStored(index: BlockIndex, number: number, block: Uint8Array): void {
     const memory = this.#memory.take(block.length);
     memory.set(block);

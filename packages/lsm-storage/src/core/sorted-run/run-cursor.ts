@@ -30,12 +30,12 @@ export class RunCursor {
   #index: BlockIndex | undefined;
   #blockNumber = 0;
   #block: EntriesBlock | undefined;
-  /** The buffers in which blocks are decompressed unless the cache already has them open. */
+  /** The buffers into which blocks are decompressed, unless the cache already has them decoded. */
   readonly #buffers: BlockBuffers = new BlockBuffers();
   /** The current entry of the block, and the index past its last one in the cursor's direction. */
   #at = 0;
   #end = 0;
-  /** The position to take in the pending block, or `undefined` for its beginning. */
+  /** Where to start in the block that is yet to be loaded. `undefined` means its first entry in the cursor's direction. */
   #start: CursorStart | undefined;
   #key: Uint8Array | undefined;
   #current: FoundEntry | undefined;
@@ -61,7 +61,6 @@ export class RunCursor {
     return this.#hasEnded;
   }
 
-  /** Loads the needed data synchronously. */
   supplySync(): void {
     while (this.needsData) {
       if (this.#index === undefined) {
@@ -148,7 +147,7 @@ export class RunCursor {
     this.#enterBlock((ahead === 0 ? this.#block : undefined) ?? this.#cachedBlock());
   }
 
-  /** Enters the page if it is cached. Otherwise the cursor needs data. */
+  /** Moves into the page `#page` if it is cached. Otherwise `needsData` becomes true. */
   #enterPage(): void {
     this.#index = undefined;
     this.#enterBlock(undefined);
@@ -157,7 +156,7 @@ export class RunCursor {
     this.#enterIndex(this.#wantedPage('disk') as OpenPage);
   }
 
-  /** Caches the page in which a cursor starts, but not the pages that it walks through. */
+  /** Loads the current page. Only a page in which the cursor starts or seeks is cached, so that a long scan does not fill the cache. */
   #wantedPage(from: ReadFrom): MaybePromise<OpenPage> {
     return this.#start === undefined ? this.#run.pageForScan(this.#page, from) : this.#run.page(this.#page, from);
   }
@@ -194,7 +193,7 @@ export class RunCursor {
     );
   }
 
-  /** Enters a block. With `undefined`, the cursor needs data. */
+  /** Positions the cursor in a block. `undefined` means that the block is not loaded yet, which makes `needsData` true. */
   #enterBlock(block: EntriesBlock | undefined): void {
     this.#key = undefined;
     this.#current = undefined;

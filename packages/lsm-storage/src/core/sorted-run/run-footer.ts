@@ -4,7 +4,7 @@ import type { BlockFile, BlockFileName } from '../block-file/block-file.ts';
 import { runFileName } from '../io/file-names.ts';
 import type { RunFooter } from '../ports/run-damage.ts';
 
-/** The block file of a run. */
+/** Returns the path and format parameters of the run file with this number. */
 export function runFile(number: number): BlockFileName {
   return { path: runFileName(number), kind: 'kv-run', number, footerNumbers: 6 };
 }

@@ -56,7 +56,7 @@ class LossSearch {
   async entries(): Promise<void> {
     const { blocks, file } = this.#run;
     let position = FILE_HEADER_BYTES;
-    /** The first of the unreadable pages directly before the current one. */
+    /** The first page of the unreadable pages that directly precede the current page, if there are any. */
     let unread: number | undefined;
     for (let page = 0; page < blocks.pages; page++) {
       const index = await this.#indexOf(page);
@@ -104,7 +104,7 @@ class LossSearch {
     this.#lose({ from: position, to: position + bytes }, { from, to });
   }
 
-  /** Walks blocks that have no index. Everything from the first unreadable block on is lost. */
+  /** Reads blocks whose index pages are unreadable. All blocks from the first damaged one to `end` are lost, since nothing locates them. */
   async #walk(start: number, end: number, page: number, to: Uint8Array | undefined): Promise<void> {
     const { file, blocks, codec } = this.#run;
     const walk = new BlockWalk(file, { start, end, pace: this.#pace });
@@ -139,7 +139,7 @@ class LossSearch {
   }
 }
 
-/** Reads every entry; returns the last key. */
+/** Decodes every entry, so that a malformed one throws. Returns the last key. */
 function readEntries(block: EntriesBlock): Uint8Array {
   for (let i = 0; i < block.count; i++) block.entryAt(i);
   return block.keyAt(block.count - 1);

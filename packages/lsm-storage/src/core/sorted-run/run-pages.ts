@@ -29,7 +29,7 @@ export class RunPagesWriter {
     this.#emit = emit;
   }
 
-  /** Adds a key of the next block. */
+  /** Adds a key to the page's filter. Call it for each key of a block before `addBlock`. */
   addKey(key: Uint8Array): void {
     this.#hashes.push(hashKey(key));
   }
@@ -42,7 +42,7 @@ export class RunPagesWriter {
     if (this.#index.bytes + BloomFilter.bytesFor(this.#hashes.length) >= PAGE_BYTES) this.finish();
   }
 
-  /** Ends the last page. */
+  /** Emits the current page, unless it has no block. */
   finish(): void {
     if (this.#index.blocks === 0) return;
     const filter = new BloomFilter(new Uint8Array(BloomFilter.bytesFor(this.#hashes.length)));
@@ -52,7 +52,7 @@ export class RunPagesWriter {
   }
 }
 
-/** A page ready for lookups. */
+/** A page whose index and filter are parsed, so that lookups can use it. */
 export class OpenPage {
   readonly index: BlockIndex;
   readonly filter: BloomFilter;

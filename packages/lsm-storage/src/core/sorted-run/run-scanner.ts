@@ -35,7 +35,7 @@ export class RunScanner {
   #ended = false;
   #current: RunEntry | undefined;
 
-  /** Takes the run's range tombstones instead of reading them. `pace` limits the read rate. */
+  /** The caller supplies the run's range tombstones in `ranges`. `options.pace` limits the read rate. */
   constructor(
     file: BlockFile,
     ranges: readonly KeyRange[],
@@ -50,8 +50,8 @@ export class RunScanner {
   }
 
   /**
-   * Checks the file against `recorded`. Without it, accepts any complete run of this number. `start` is the position of
-   * the first block to read.
+   * Opens a run file and checks that it matches `recorded`. Without `recorded`, any complete run with this number is accepted. `start`
+   * is the position of the first block to read.
    */
   static async open(
     { fileSystem, codec }: FilePorts,

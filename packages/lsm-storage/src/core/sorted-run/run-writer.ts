@@ -23,7 +23,7 @@ const POINTERS_FACTOR = 2;
 
 /** The raw size of the shortest block, as a share of the longest. */
 const SHORTEST_SHARE = 1 / 4;
-/** Blocks reach full size if compression saves this many times the compressed size. */
+/** Blocks get the full `blockBytes` once the bytes that compression saves are this many times the compressed size. */
 const SAVINGS_FOR_FULL_SIZE = 6;
 
 /**
@@ -62,7 +62,7 @@ export function fileNamesOf({ run, valueFile }: AddedRun): string[] {
   return [runFileName(run.number), ...(valueFile === undefined ? [] : [valueFileName(valueFile.number)])];
 }
 
-/** Made by {@link writeRun}. The bytes that it is given must not change before the run is finished. */
+/** {@link writeRun} creates this writer. It does not copy the entries, so their bytes must not change before the run is finished. */
 export class RunWriter {
   readonly #run: BlockFileWriter;
   readonly #values: ValueFileWriter;
@@ -103,7 +103,7 @@ export class RunWriter {
     return this.#run.position >= fragmentBytes || this.#values.bytes >= 2 * fragmentBytes;
   }
 
-  /** True if the caller should call `drain`. */
+  /** True if a write buffer is full, so the caller should call `drain`. */
   get full(): boolean {
     return this.#run.full || this.#values.full;
   }
@@ -122,7 +122,7 @@ export class RunWriter {
     if (this.#block.isFull(this.#blockBytes, maxBytes)) this.#finishBlock();
   }
 
-  /** Ranges must be sorted and disjoint. They apply only to older runs. */
+  /** Adds a range tombstone, which deletes entries of older runs only. Ranges must be added in key order and must not overlap. */
   addRange(range: KeyRange): void {
     this.#ranges.push(range);
     this.#summary.addRange(range);

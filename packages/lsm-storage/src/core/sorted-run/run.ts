@@ -36,11 +36,11 @@ export class Run {
   /** The files of the run in key order. There is at least one. */
   readonly files: readonly SortedRun[];
   readonly description: RunOutline;
-  /** Its range tombstones, sorted and disjoint. They apply only to older runs. */
+  /** The run's range tombstones, sorted and disjoint. They delete entries of older runs only. */
   readonly ranges: readonly KeyRange[];
   #byteSample: ByteSample | undefined;
 
-  /** `previous` is the same run before an edit of some of its files. */
+  /** If an edit replaced some files of this run, `previous` is the run's outline from before that edit. */
   constructor(files: readonly SortedRun[], previous?: RunOutline) {
     this.files = files;
     this.description = outlineOf(
@@ -82,7 +82,7 @@ export class Run {
     return (this.#byteSample ??= await sampleByBytes(this.description, blocks, reader, cancelled));
   }
 
-  /** Draws keys from all parts of the run. Their weights add up to `count`. */
+  /** Samples keys from all parts of the run. Their weights add up to `count`. */
   async *sampleKeys(count: number, reader: DiskReader): AsyncGenerator<SampledKey> {
     for (const [file, samples] of this.#spread(count)) {
       const drawn: SampledKey[] = [];
@@ -104,7 +104,7 @@ export class Run {
     }
   }
 
-  /** Returns the only file that can have the key: the last one that begins at or before it, or else the first. */
+  /** Returns the index of the only file that may contain `key`: the last file that begins at or before it, or else the first file. */
   #indexFor(key: Uint8Array): number {
     const next = firstIndexWhere(this.files, (file) => compareBytes(file.description.smallestKey, key) > 0);
     return Math.max(0, next - 1);

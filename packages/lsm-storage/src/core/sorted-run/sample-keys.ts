@@ -1,4 +1,4 @@
-/** Draws keys from all parts of a run, for estimates. */
+/** Samples keys from all parts of a run, for estimates. */
 
 import type { DiskReader } from '../io/read-queue.ts';
 import type { EntriesBlock } from './entries-block.ts';

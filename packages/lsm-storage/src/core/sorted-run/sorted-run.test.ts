@@ -148,7 +148,7 @@ describe('sorted run', () => {
     await opened.run.verify();
   });
 
-  it('skips its filter after many hits, and uses it again after a miss', {
+  it('skips its Bloom filter after many lookups found their key, and uses the filter again after a miss', {
     tags: 'thorough',
   }, async () => {
     const disk = new CrashableFileSystem();
@@ -170,7 +170,7 @@ describe('sorted run', () => {
     expect(readsFor(absent)).toBeLessThan(10);
   });
 
-  it('deletedByRange() reports its range tombstones, which do not hide its own entries', async () => {
+  it('deletedByRange() reports its range tombstones, which do not delete the entries of the same run', async () => {
     const opened = await open({
       entries: [['b', 'x']],
       ranges: [

@@ -28,7 +28,7 @@ import type { OpenPage } from './run-pages.ts';
 import { RunScanner } from './run-scanner.ts';
 import { type SampledKey, sampleKeys } from './sample-keys.ts';
 
-/** After this many consecutive positive answers, the filter counts as useless for now and is skipped. */
+/** After this many consecutive lookups found their key, the Bloom filter saves nothing, so it is skipped until a lookup misses. */
 const PASSES_BEFORE_SKIPPING = 1024;
 
 export interface RunDependencies extends Pick<StoragePorts, 'fileSystem' | 'manifest' | 'codec'> {
@@ -37,16 +37,16 @@ export interface RunDependencies extends Pick<StoragePorts, 'fileSystem' | 'mani
 
 export class SortedRun {
   readonly description: RunDescription;
-  /** Its range tombstones, sorted and disjoint. They apply only to older runs. */
+  /** The file's range tombstones, sorted and disjoint. They delete entries of older runs only. */
   readonly ranges: readonly KeyRange[];
-  /** The key range for which this file holds the merged result of all its sequences. */
+  /** The key range that this file covers: all keys for a whole run, and a part of them for a fragment. */
   readonly window: KeyRange;
   readonly #use: RunDependencies;
   readonly #file: BlockFile;
   readonly #blocks: RunBlocks;
   /**
-   * Counts the filter's positive answers since a lookup last found no key. If every lookup finds its key here, as in a
-   * store with one run, the filter only costs a cache miss.
+   * Counts the filter's positive answers since a lookup last found no key. If every lookup finds its key here, as in a store with one
+   * run, the filter saves no read and only costs a CPU cache miss.
    */
   #passes = 0;
 
@@ -81,7 +81,7 @@ export class SortedRun {
     }
   }
 
-  /** Its size in memory outside the cache. */
+  /** The memory that this open file takes, without its pages and blocks in the cache. */
   get bytes(): number {
     return this.#blocks.bytes;
   }
@@ -144,7 +144,7 @@ export class SortedRun {
     return this.#blocks;
   }
 
-  /** Draws `count` keys from all parts of this file, which must have entries. */
+  /** Samples `count` keys from all parts of this file, which must have entries. */
   sampleKeys(count: number, reader: DiskReader): AsyncIterable<SampledKey> {
     return sampleKeys(this.#blocks, count, reader);
   }
@@ -186,12 +186,12 @@ export class SortedRun {
     return this.#file.version === FRAGMENT_VERSION;
   }
 
-  /** The number of pages of its index. */
+  /** The number of this file's index pages in the manifest. */
   get pages(): number {
     return this.#blocks.pages;
   }
 
-  /** Its footer, as it was when the run was opened. */
+  /** The footer that was read when the file was opened. Later damage on disk does not change it. */
   get footer(): RunFooter {
     return runFooterOf(this.#file);
   }

@@ -19,7 +19,7 @@ export type Boundary = Uint8Array | undefined;
 export interface Stretch {
   readonly low: Uint8Array;
   readonly high: Boundary;
-  /** The number of entries that a scan saves by jumping. */
+  /** The number of dead entries that a scan need not read if it jumps over the stretch. */
   readonly passed: number;
 }
 
@@ -36,7 +36,7 @@ export interface ScanMoment {
   readonly now: number;
 }
 
-/** Enough for this many queues in one store. Every scan searches all stretches. */
+/** A queue in the store needs one stretch. The number is limited because every scan searches all stretches. */
 const MAX_STRETCHES = 64;
 
 export class EmptyStretches {
@@ -69,8 +69,8 @@ export class EmptyStretches {
 }
 
 /**
- * Brings a stretch forward to a later sequence. It stays whole, or splits at the first put into it. It is dropped if
- * scanning it again is as cheap as checking the writes since.
+ * Updates a stretch to a later sequence, and splits it at the first key that was put into it since. Returns no stretch if those writes
+ * have left the memtables, or if checking them would cost more than scanning the stretch again.
  */
 function leftOf(stretch: KnownStretch, { version: { memtables }, upTo }: ScanMoment): KnownStretch[] {
   const { low, high, passed, sequence } = stretch;

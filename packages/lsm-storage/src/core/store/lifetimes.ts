@@ -1,6 +1,7 @@
 /**
- * Finds the moment at which no held version contains a part any more. A part is in consecutive versions. So after an edit
- * has removed it, it waits with the newest held version that contains it, and no version needs a list of all its parts.
+ * Detects when no retained version contains a part (a memtable or a file) any more, so that the part can be freed. A part is in
+ * consecutive versions. So a removed part is listed only with the newest retained version that contains it, and no version needs a list
+ * of all its parts.
  */
 
 import { groupIntoRuns } from '../manifest/run-outline.ts';
@@ -18,7 +19,7 @@ interface HeldVersion {
 }
 
 export class Lifetimes {
-  /** The number of the first version of each part that is held. */
+  /** For each part that is still in use, the number of the first version that contained it. */
   readonly #since: Map<StorePart, number> = new Map();
   /** The held versions, oldest first. */
   readonly #versions: HeldVersion[] = [];
@@ -81,7 +82,7 @@ function bytesOnDisk(part: StorePart): number {
   return part instanceof Memtable ? 0 : part.description.bytes;
 }
 
-/** Older run files are removed first, so that a repair after a crash finds no entry without its tombstone. */
+/** Puts older run files first. Otherwise a crash could leave an entry without its newer tombstone, and a repair would restore the key. */
 function inOrderOfRemoval(parts: readonly StorePart[]): StorePart[] {
   return [
     ...parts.filter((part) => part instanceof Memtable),

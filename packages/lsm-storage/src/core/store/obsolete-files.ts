@@ -9,7 +9,7 @@ import type { FileSystem } from '../ports/file-system.ts';
 import { SortedRun } from '../sorted-run/sorted-run.ts';
 import type { ValueFile } from '../value-file/value-file.ts';
 
-/** This class works in the order of the calls. After a failure, the next open removes the remaining files. */
+/** Removes and marks files one at a time, in the order of the calls. If a removal fails, the next open removes the file. */
 export class ObsoleteFiles {
   readonly #fileSystem: FileSystem;
   /** The numbers of the run files that have a marker. */
@@ -53,7 +53,7 @@ export class ObsoleteFiles {
     }
     this.#unmarked.delete(number);
     if (!this.#marked.delete(number)) return;
-    // A crash must not bring the file back without its marker.
+    // Make the removal durable before the marker is removed. Otherwise a crash could bring the run file back without its marker.
     await this.#fileSystem.syncDirectory('');
     await this.#fileSystem.remove(obsoleteMarkerName(number));
   }

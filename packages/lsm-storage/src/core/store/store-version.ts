@@ -27,7 +27,7 @@ export class StoreVersion implements StoreParts {
   readonly runs: readonly Run[];
   readonly valueFiles: StoreParts['valueFiles'];
   readonly codec: Codec;
-  /** Shared by all versions of the store. */
+  /** The key ranges that scans found empty. All versions of the store share this object. */
   readonly emptyStretches: EmptyStretches;
   readonly #end: () => void;
   #holders = 1;
@@ -55,7 +55,7 @@ export class StoreVersion implements StoreParts {
     this.#holders++;
   }
 
-  /** Holds the version from the call until the work has ended. */
+  /** Retains the version until `work` settles, so that its files stay open meanwhile. */
   async heldDuring<T>(work: Promise<T>): Promise<T> {
     this.retain();
     try {

@@ -46,7 +46,7 @@ export interface OpenedParts {
 interface Change {
   readonly added: readonly AddedRun[];
   readonly removed: readonly RunDescription[];
-  /** Value files to remove although runs point to them. */
+  /** Value files to remove although runs still point to them, because range tombstones cover all those entries. */
   readonly deletedValueFiles?: readonly number[];
   /** The new flush position of the log. Default: unchanged. */
   readonly position?: Pick<ManifestPosition, 'flushedSequence' | 'oldestSegment'>;
@@ -57,7 +57,7 @@ interface Change {
 export class Store {
   /** The files of the current version. Each edit changes them in place. */
   readonly files: LiveFiles;
-  /** The sums over the value files of the current version. Each edit changes them in place. */
+  /** The usage statistics of the current version's value files. Each edit changes them in place. */
   readonly values: ValueUsage;
   readonly #use: StoreDependencies;
   readonly #lifetimes: Lifetimes = new Lifetimes((part) => this.#discard(part));
@@ -75,7 +75,7 @@ export class Store {
   /** The most recent commit. It stays rejected after a commit failed halfway, so that no other commit follows. */
   #lastCommit: Promise<unknown> = Promise.resolve();
   #isBroken = false;
-  /** Runs that went out of use since the last edit. */
+  /** The runs that lost their last reader since the last edit. The next edit deletes their pages from the manifest. */
   #forgotten: number[] = [];
   #closing = false;
 
@@ -100,7 +100,7 @@ export class Store {
     this.#loaded = state;
   }
 
-  /** The identity in the segments that this opening writes. */
+  /** The number that this opening writes into the headers of its log segments, by which recovery recognises them. */
   get identity(): number {
     return this.#openings.at(-1)?.identity ?? 0;
   }
@@ -178,7 +178,8 @@ export class Store {
   /** Discards the memtable entries after a sequence. */
   forget(lastSequence: number): void {
     for (const memtable of this.#current.memtables) {
-      // Do not renumber an empty older memtable either: its flush records its last sequence as the flushed sequence.
+      // Skip memtables with nothing to discard, even empty ones. A flush records a memtable's last sequence as flushed, so renumbering
+      // an empty older memtable would mark unflushed entries as flushed.
       if (memtable.lastSequence <= lastSequence) continue;
       memtable.truncate(lastSequence);
       if (memtable.size === 0) memtable.rebase(lastSequence + 1);
@@ -280,7 +281,7 @@ export class Store {
     return { ...this.#position, nextFileNumber: this.#nextFileNumber };
   }
 
-  /** Returns the size of the removed value files. */
+  /** Commits a change to the manifest and installs the new version. Returns the size of the value files that it removed. */
   async #apply(change: Change): Promise<number> {
     const { added, removed, deletedValueFiles = [], flushed = [], position = this.#position } = change;
     const forgottenRuns = this.#forgotten.splice(0);

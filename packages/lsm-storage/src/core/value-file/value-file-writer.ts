@@ -36,14 +36,15 @@ export class ValueFileWriter {
     return this.#values === 0 ? 0 : this.#file.position;
   }
 
-  /** True if the caller should call `drain`. */
+  /** True if the write buffer is full, so the caller should call `drain`. */
   get full(): boolean {
     return this.#file.full;
   }
 
   /** Adds a value, compressed if that is worthwhile. */
   append(value: Uint8Array): ValuePointer {
-    // Photographs and encrypted values tend to come in series. Trying to compress one costs more than writing it.
+    // Skip compression if the last attempt failed and this value looks random too. Incompressible values such as photographs tend to
+    // come in series, and trying to compress one costs more than writing it.
     const skips = this.#skipsLeft > 0 && looksRandom(value);
     const stored = skips ? { bytes: value, codec: 0 } : storedBytes(value, this.#codec);
     if (skips) this.#skipsLeft--;
@@ -80,8 +81,8 @@ export class ValueFileWriter {
 const seen: Uint8Array = new Uint8Array(256);
 
 /**
- * Samples bytes at even distances. It cannot detect repeated random parts, so it is used only after compression has
- * failed.
+ * Guesses from a sample of its bytes whether a value is incompressible. It cannot detect repeated random parts, so it is used only
+ * after an earlier value failed to compress.
  */
 function looksRandom(value: Uint8Array): boolean {
   seen.fill(0);

@@ -41,7 +41,7 @@ let syncBytes = 0;
 /** The read-ahead window is small, because a compaction may relocate hundreds of files at once. */
 const READ_AHEAD_BYTES = 64 * 1024;
 
-/** The block file of values. */
+/** Returns the path and format parameters of the value file with this number. */
 export function valueFile(number: number): BlockFileName {
   return { path: valueFileName(number), kind: 'kv-val', number, footerNumbers: 1 };
 }
@@ -67,8 +67,8 @@ export class ValueFile {
   readonly #cache: BlockCache;
   readonly #memory: BlockMemory;
   /**
-   * Caches checked values in their stored form, because each reader needs its own copy anyway and decompresses into it.
-   * While half of the cache is empty, values are cached uncompressed: copying one takes a third of the time.
+   * Caches verified values as they are on disk, because each reader needs its own copy anyway and can decompress into it. While the
+   * cache is at most half full, values are cached uncompressed, because copying takes a third of the time of decompressing.
    */
   readonly #values: CacheSpace<Uint8Array>;
 
@@ -98,7 +98,7 @@ export class ValueFile {
     return this.#file;
   }
 
-  /** Returns a copy of the value, as all reads do. */
+  /** Returns a copy of the value, which the caller owns. */
   read(pointer: ValuePointer, from: 'disk'): Uint8Array;
   read(pointer: ValuePointer, from: ReadFrom): MaybePromise<Uint8Array>;
   read(pointer: ValuePointer, from: ReadFrom): MaybePromise<Uint8Array> {
@@ -149,13 +149,13 @@ export class ValueFile {
     });
   }
 
-  /** Returns the value if it is cached, without counting a hit. */
+  /** Returns the value if it is cached. The cache does not record this as a hit. */
   peek(pointer: ValuePointer): Uint8Array | undefined {
     const cached = this.#values.peek(pointer.position);
     return cached === undefined ? undefined : this.#open(pointer, cached);
   }
 
-  /** Returns a window for reading the values of this file in their order. */
+  /** Returns a read-ahead buffer for reading the values of this file in file order. */
   readAhead(): ReadAhead {
     const { file, end } = this.#file;
     return new ReadAhead(file, FILE_HEADER_BYTES, end, { maxBytes: READ_AHEAD_BYTES, reusesMemory: true });
@@ -217,7 +217,7 @@ export class ValueFile {
     return plain;
   }
 
-  /** `block` must be checked, and may have trailing bytes. */
+  /** Decodes the value in `block`, whose checksum the caller must have verified. `block` may have trailing bytes. */
   #open({ position, rawLength }: ValuePointer, block: Uint8Array): Uint8Array {
     const place = { file: this.#file.path, offset: position };
     if (rawLengthOf(block) === rawLength) {

@@ -59,7 +59,7 @@ export interface StoreWriterDependencies {
   readonly assertRoom: (makesRoom: boolean) => void;
 }
 
-/** A decision that has been sequenced among the writes. */
+/** The result of `decide`, once its write has its place in the order of writes. */
 interface Decided {
   readonly applied: Applied;
   readonly acknowledged: Promise<void>;
@@ -93,7 +93,7 @@ export class StoreWriter {
     const { store, readQueue } = this.#use;
     const from = options === undefined ? 'disk' : readQueue.reader(options);
     const search = { key, hash: hashKey(key), needsValue: options?.needs === 'value', from } as const;
-    // Start the read even if the write is held back, so that the reads of all waiting writes run concurrently.
+    // Start the read even if this write must wait for earlier ones, so that the reads of all waiting writes run concurrently.
     const entry = presentEntry(store.current, search);
     if (entry instanceof Promise) return this.#applyLater(search, offered, decide, options, entry);
     if (this.#waiting.holdsBack(search.hash)) return this.#applyLater(search, offered, decide, options);
@@ -185,7 +185,7 @@ export class StoreWriter {
     decideOn: (entry: PresentEntry | undefined) => void,
   ): Promise<void> {
     try {
-      // The ticket must not end before the earlier ones, even if the read fails.
+      // Wait for the earlier writes even if the read fails. Otherwise the ticket would end early, and later writes could overtake them.
       if (ticket.earlier !== undefined) await Promise.allSettled([ticket.earlier, reading]);
       for (let read = await reading; ; ) {
         this.#assertNotPoisoned();
@@ -237,14 +237,14 @@ export class StoreWriter {
     try {
       await ticket.earlier;
       this.#assertNotPoisoned();
-      // Not awaited: the ticket ends when the batch is sequenced, long before it is durable.
+      // Do not await the write: later writes need to wait only until this batch has its sequences, not until it is durable.
       return this.#writeBatch(operations, checkBatch(operations));
     } finally {
       ticket.end();
     }
   }
 
-  /** Decides and writes synchronously. */
+  /** Calls `decide` and adds the result to the memtable without yielding, so that no other write can come between the two. */
   #decide(
     { key, hash }: EntrySearch,
     offered: Offered,
@@ -304,7 +304,7 @@ export class StoreWriter {
     this.#mistakes?.refuseInVersion(version);
   }
 
-  /** Returns the size of the operations in the log. */
+  /** Validates the operations, and returns their size in the log. */
   #checkBatch(operations: readonly BatchOperation[]): number {
     const bytes = checkBatch(operations);
     this.#mistakes?.refuseInBatch(operations);

@@ -62,7 +62,7 @@ describe('a packed value', () => {
   const open = (disk: CrashableFileSystem, codec: Codec) => openOn(disk, { separateBytes: 100 }, { codec });
   const value = text(8000);
 
-  it('is compressed once: logged, read, replayed and flushed as it was packed', async () => {
+  it('is compressed only once, although it is logged, read, replayed and flushed', async () => {
     const disk = new CrashableFileSystem();
     const codec = new CountingCodec();
     let engine = await open(disk, codec);

@@ -11,7 +11,7 @@ import type { Codec } from '../ports/codec.ts';
 /** Larger values are left for the flush to compress. Fast levels of zstd take about a microsecond per kilobyte. */
 const MAX_BYTES = 64 * 1024;
 
-/** After values that did not become smaller, at most this many are skipped before another one is tried. */
+/** After a value fails to compress, the next values are left uncompressed. Their number doubles with each failure, up to this limit. */
 const MAX_SKIPPED = 16;
 
 export class ValuePacker {
@@ -35,7 +35,7 @@ export class ValuePacker {
   pack(value: Uint8Array): Uint8Array | undefined {
     const { length } = value;
     if (length < this.#minBytes || length > MAX_BYTES || this.#codec.id === 0 || isCompressed(value)) return undefined;
-    // Incompressible values, such as photographs, tend to come in series.
+    // Do not try to compress shortly after a failure, because incompressible values, such as photographs, tend to come in series.
     if (this.#skip > 0) {
       this.#skip--;
       return undefined;

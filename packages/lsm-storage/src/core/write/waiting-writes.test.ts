@@ -34,7 +34,7 @@ describe('a conditional batch', () => {
       return keys.map((key) => ({ type: 'put', key: bytes(key), value }));
     });
 
-  it('keeps its place among the writes of each key, and delays no write of another key', async () => {
+  it('applies in call order with the other writes of its keys, and delays no write of another key', async () => {
     const { engine, reads } = await storeOnDisk(['a', 'b']);
     const writes = [append(engine, 'a', 'x'), join(engine, 'a', 'b', 'new'), append(engine, 'new', 'y')];
     writes.push(join(engine, 'new', 'other'));

@@ -13,9 +13,9 @@ export interface Ticket {
 }
 
 export class WaitingWrites {
-  /** The last fence, until it ends. */
+  /** Resolves when the last waiting batch is sequenced or has failed. `undefined` if no batch waits. */
   #fence: Promise<void> | undefined;
-  /** The last pending write after that fence, by key hash. Keys that share a hash merely wait longer. */
+  /** For each key hash, the last pending write after that batch. A hash collision is harmless: it only makes a write wait longer. */
   readonly #ofKeys: Map<number, Promise<void>> = new Map();
   /** The writes whose reads have background priority. */
   readonly #background: WeakSet<Promise<void>> = new WeakSet();

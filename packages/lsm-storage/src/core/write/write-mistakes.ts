@@ -9,7 +9,7 @@ import type { BatchOperation, PutOptions } from './write.ts';
 /** This time is in March 1973. Every timestamp in seconds until the year 5000 is below it, and so is every duration up to three years. */
 const EARLIEST_DEADLINE_MS = 1e11;
 
-/** These fields are tolerated, because a program that copies an entry or an operation passes it on whole. */
+/** These fields are not refused as unknown options, because a program that copies an entry or an operation passes the whole object. */
 const ENTRY_FIELDS = ['type', 'key', 'value', 'deadline', 'tombstone', 'makesRoom', 'anyDeadline'];
 const PUT_NAMES = { meta: true, deadline: true, anyDeadline: true, makesRoom: true } as const;
 

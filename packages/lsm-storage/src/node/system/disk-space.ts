@@ -3,7 +3,7 @@ import { statfsSync, type StatsFs } from 'node:fs';
 import { resolve } from 'node:path';
 import { checkType } from '../../core/base/check-arguments.ts';
 
-/** A larger `bsize` may be a transfer size, and not the unit of the block counts. */
+/** A `bsize` above this value is not trusted, because it may be the preferred transfer size and not the unit of the block counts. */
 const usualBlockBytes = 4096;
 const blockBytesByFolder = new Map<string, number>();
 
@@ -16,8 +16,8 @@ export function diskSpaceOf(folder: string, known?: StatsFs): { readonly free: n
 }
 
 /**
- * Linux counts blocks in units of `frsize`, which older releases of Node.js do not report. On virtiofs `bsize` is 256
- * times as large.
+ * Returns the unit of the block counts. On Linux that is `frsize`, which older releases of Node.js do not report. `bsize` cannot always
+ * replace it: on virtiofs it is 256 times as large.
  */
 function blockBytesOf(folder: string, { bsize, frsize = 0 }: StatsFs & { readonly frsize?: number }): number {
   if (frsize > 0) return frsize;

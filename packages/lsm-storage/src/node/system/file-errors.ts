@@ -28,7 +28,7 @@ export function fileError(cause: unknown, what: string): StorageError {
  */
 export function errnoOf(cause: unknown): string {
   const { code, errno, message } = (cause ?? {}) as Partial<NodeJS.ErrnoException>;
-  // Node has no name for this error, and reports UNKNOWN.
+  // Recognise EDQUOT by its number, because Node has no name for it and reports UNKNOWN.
   if (errno === -constants.errno.EDQUOT) return 'EDQUOT';
   return typeof code === 'string' ? code : (message ?? String(cause));
 }

@@ -15,7 +15,7 @@ export async function linkOrCopy(from: string, to: string, makeLink: typeof link
     try {
       await syncFile(to, 'r+');
     } catch (error) {
-      // A leftover file would make the next attempt fail.
+      // Remove the unsynced copy, because the next attempt would fail if the target exists.
       await unlink(to).catch(() => undefined);
       throw error;
     }

@@ -24,7 +24,7 @@ async function makeStep(path: string): Promise<void> {
   try {
     await mkdir(path);
   } catch (error) {
-    // Another process may have created it at the same moment.
+    // Ignore the error if the directory exists now: another process may have created it at the same moment.
     if (!(await isDirectory(path))) throw error;
   }
   await syncDirectory(parent);
@@ -46,7 +46,7 @@ export function syncDirectory(path: string): Promise<void> {
 export async function syncFile(path: string, flags: 'r' | 'r+' = 'r'): Promise<void> {
   const handle = await open(path, flags);
   try {
-    // Under Yarn's Plug'n'Play, `handle.sync` throws "Method not implemented".
+    // Call `fsync` on the descriptor, because `handle.sync` throws "Method not implemented" under Yarn's Plug'n'Play.
     await promisify(fsync)(handle.fd);
   } finally {
     await handle.close();

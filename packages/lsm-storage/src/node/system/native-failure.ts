@@ -1,4 +1,4 @@
-/** The one error for a native module that does not load. It gives the loader's cause and a remedy in one line. */
+/** Builds the error for a native module that does not load. Its message gives the loader's cause and a remedy in one line. */
 
 import { existsSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
@@ -9,7 +9,7 @@ type NativeModule = 'better-sqlite3' | 'zstd-napi';
 const BOTH = 'better-sqlite3 zstd-napi';
 
 interface Remedies {
-  /** npm 12, pnpm 10 and Yarn 4 run only the install scripts that are allowed. */
+  /** The commands that allow and run the install scripts, which npm 12, pnpm 10 and Yarn 4 skip unless they are allowed. */
   readonly runScripts: string;
   /**
    * The remedy for an older libc. A rebuild would not help: it downloads the same binary again, and better-sqlite3 13 ships its binary in
@@ -31,7 +31,10 @@ const IN_PROJECT: Remedies = {
   },
 };
 
-/** `npm install --global` puts a package into PREFIX/lib/node_modules. A new Node may have another prefix, so the commands name it. */
+/**
+ * Returns the remedies for a project, or for a global installation (in PREFIX/lib/node_modules). The global commands name the prefix,
+ * because a new Node may have another one.
+ */
 function remediesAt(moduleUrl: string | undefined): Remedies {
   const path = moduleUrl?.startsWith('file:') === true ? fileURLToPath(moduleUrl) : '';
   const [installed, prefix] = /^(.*?)\/lib\/node_modules\/(?:@[^/]+\/)?[^/]+/.exec(path) ?? [];
@@ -46,7 +49,7 @@ function remediesAt(moduleUrl: string | undefined): Remedies {
   };
 }
 
-/** True for the errors of Node's loader and of the package `bindings`. */
+/** True if the error means that a native module did not load, as reported by Node's loader or by the package `bindings`. */
 export function isLoadFailure(cause: unknown): boolean {
   const { code, message = '' } = cause as Partial<NodeJS.ErrnoException>;
   return (

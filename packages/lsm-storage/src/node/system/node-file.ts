@@ -12,10 +12,10 @@ import { SMALL_WRITE_BYTES, writeSmall } from './small-write.ts';
 import { SyncedDescriptor } from './synced-descriptor.ts';
 import { nextTurn } from './timers.ts';
 
-/** Buffers handed to one call: the kernel takes at most 1024 (IOV_MAX). */
+/** The maximum number of buffers in one `writev` call. It must stay within the kernel's limit of 1024 (IOV_MAX). */
 const BUFFERS_PER_WRITE = 512;
 
-/** Shared by all files of this thread. */
+/** Decides whether reads are tried synchronously. All files of this thread share it. */
 const quickReads = new QuickReads(() => performance.now());
 /** True if {@link NodeFile.isQuick} approved the next read. Only such reads are timed. */
 let isTried = false;
@@ -27,7 +27,7 @@ export class NodeFile implements StorageFile {
   readonly #calls: FileCalls;
   readonly #alwaysPooled: boolean;
   #synced: SyncedDescriptor | undefined;
-  /** Counts the writes and truncations that have ended. Whatever the file held when it was opened counts as one. */
+  /** Counts the finished writes and truncations. It starts at 1, because the file may have had unsynced bytes when it was opened. */
   #changes = 1;
   #durableChanges = 0;
   #closed = false;
@@ -79,7 +79,8 @@ export class NodeFile implements StorageFile {
   }
 
   isQuick(): boolean {
-    // Without a descriptor, the read may have to wait for other reads, which it can do only asynchronously.
+    // A file without an open descriptor is never quick: it may have to wait for a free descriptor, which only an asynchronous read can
+    // do.
     isTried = !this.#alwaysPooled && this.#descriptor.isOpen && quickReads.mayTry();
     return isTried;
   }
@@ -118,7 +119,7 @@ export class NodeFile implements StorageFile {
   tryWriteAndSync(position: number, chunks: readonly Uint8Array[]): Promise<void> | undefined {
     if (this.#closed || !this.#writable || !this.#alwaysPooled || process.platform !== 'linux') return undefined;
     const { now } = (this.#synced ??= new SyncedDescriptor(this.#descriptor.now, this.#calls));
-    // An O_DSYNC write makes only its own bytes durable, so earlier changes need a sync first.
+    // Decline while earlier changes are unsynced, because an O_DSYNC write makes only its own bytes durable.
     if (now === undefined || this.#durableChanges !== this.#changes) return undefined;
     return this.#writeLarge(now, position, chunks).catch((cause: unknown) => this.#syncedWriteFailed(cause));
   }

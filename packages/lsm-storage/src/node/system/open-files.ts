@@ -39,7 +39,7 @@ export class KeptDescriptor implements Descriptor {
   }
 }
 
-/** This many descriptors are used without checking the limit of the process. */
+/** Up to this many descriptors are cached without looking up the descriptor limit of the process. */
 const MIN_FILES = 32;
 /** Each thread may use the process's descriptor limit divided by this number. The rest is for connections. */
 const PARTS_OF_LIMIT = 8;
@@ -56,9 +56,9 @@ export class OpenFiles {
   readonly #open: Set<ReadableFile> = new Set();
   /** All files, with or without a descriptor. */
   readonly #byPath: Map<string, Set<ReadableFile>> = new Map();
-  /** Descriptors that are being opened. */
+  /** The number of descriptors that are being opened. They count towards the limit. */
   #opening = 0;
-  /** Reads that wait until others have ended. */
+  /** Wakes the reads that wait for a free descriptor, oldest first. */
   readonly #waiting: (() => void)[] = [];
 
   /** `max` limits the cached descriptors. A low limit of the process reduces it. */
@@ -88,7 +88,8 @@ export class OpenFiles {
   }
 
   /**
-   * Pins the files at a path open. Call it before removing or renaming the path, because they could not be reopened.
+   * Keeps the descriptors of the files at `path` open. Call it before removing or renaming the path, after which they cannot be
+   * reopened.
    */
   async keep(path: string): Promise<void> {
     for (const file of this.#byPath.get(path) ?? []) await file.during(async () => void this.#open.delete(file));
@@ -111,7 +112,7 @@ export class OpenFiles {
     this.#opening++;
     try {
       const descriptor = await this.withDescriptor(() => file.calls.open(file.path, 'r'));
-      // A synchronous read may have opened the file meanwhile.
+      // If a synchronous read has opened the file meanwhile, close this second descriptor.
       if (file.descriptor === NONE) this.#opened(file, descriptor);
       else closeSync(descriptor);
     } finally {

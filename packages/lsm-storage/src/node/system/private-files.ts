@@ -1,6 +1,6 @@
 /**
- * Keeps the files of a store from other users. The store's directory itself keeps its mode, because it may be a mount
- * point or hold other files.
+ * Makes the files of a store inaccessible to other users. The store's directory itself keeps its mode, because it may be a mount point
+ * or hold other files.
  */
 
 import { closeSync, openSync, statSync } from 'node:fs';
@@ -32,8 +32,8 @@ export function modesIn(directory: string): Modes {
 }
 
 /**
- * Creates an empty file for SQLite, which would make it readable for all users. SQLite gives its log the mode of the
- * database. An existing file is not opened, because closing it would release the locks of this process.
+ * Creates an empty private file before SQLite does, because SQLite would make it readable for all users. SQLite gives its log the mode
+ * of the database. An existing file is not opened, because closing it would release the locks of this process.
  */
 export function createForSqlite(path: string): void {
   try {

@@ -33,7 +33,7 @@ describe('synchronous reads', () => {
     expect(thread()(100_000, (read) => (read % 5 === 0 ? 5 : 0.005)).blockedShare).toBeLessThan(0.015);
   });
 
-  it('go on if the thread is interrupted now and then', () => {
+  it('continue although the thread is occasionally descheduled, which makes a read look slow', () => {
     expect(thread()(100_000, (read) => (read % 1000 === 999 ? 3 : 0.005)).tried).toBe(100_000);
   });
 });

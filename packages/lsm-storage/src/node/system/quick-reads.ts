@@ -8,7 +8,7 @@
 const SLOW_MS = 0.05;
 /** The credit that a quick read earns towards slow reads: a part of the time that it saves. */
 const EARNED_MS = 0.01;
-/** The share of the time that may go to finding out whether reads are quick again. */
+/** The budget refills by this share of the elapsed time, so that an occasional synchronous read tests whether reads are quick again. */
 const TRIAL_SHARE = 0.01;
 const MAX_BUDGET_MS = 10;
 /** The time debt of slow reads is capped, so that even a very long read stops synchronous reads for at most five seconds. */

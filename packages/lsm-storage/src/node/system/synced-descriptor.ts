@@ -15,7 +15,8 @@ export class SyncedDescriptor {
   /** `descriptor` must stay open until {@link close} has ended. */
   constructor(descriptor: number, calls: FileCalls) {
     this.#calls = calls;
-    // This path still names the file after a rename. Only Linux has it, and on macOS O_DSYNC would not flush the drive's cache.
+    // Open through /proc/self/fd, which finds the file even after a rename. This works only on Linux; on macOS, O_DSYNC would not flush
+    // the drive's cache anyway.
     this.#opening = calls.open(`/proc/self/fd/${descriptor}`, constants.O_WRONLY | constants.O_DSYNC).then(
       (opened) => (this.now = opened),
       () => undefined,

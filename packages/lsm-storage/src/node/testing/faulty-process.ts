@@ -27,7 +27,10 @@ const SIZES: OpenStorageOptions = { memtableBytes: 64 * 1024, blockBytes: 1024, 
 
 const disk = new FaultyDisk(process.env['FAULTY_DISK_PLAN'] ?? '');
 const random = seededRandom(seed);
-/** For each fault, the latest call at which a repetition may start it. Lowered to the calls seen if the fault did not occur. */
+/**
+ * For each fault, the highest call number at which a later round may inject it. It is lowered if a round made too few calls to reach
+ * it.
+ */
 const reach = FAULTS.map(({ within }) => 3 * within);
 const ledger = new Ledger();
 let written = 0;
@@ -131,7 +134,7 @@ async function assertPoisoned(engine: StorageEngine): Promise<void> {
   ledger.assertRead(engine);
 }
 
-/** One flush and one compaction may still fail with a fault from before `disarm`. The third wait must succeed. */
+/** Waits for background work, in up to three attempts: one flush and one compaction may still fail with a fault from before `disarm`. */
 async function settle(engine: StorageEngine): Promise<void> {
   for (let thread = 0; thread < 2; thread++) await engine.settled().catch(assertStorageError);
   if (!isPoisoned(engine)) await engine.settled();

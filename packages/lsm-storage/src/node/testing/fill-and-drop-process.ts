@@ -19,7 +19,7 @@ export interface FillAndDrop {
   readonly freedBytes: number;
   /** The bytes that compactions wrote to free that space. */
   readonly rewrittenBytes: number;
-  /** The keys that the store took afterwards. */
+  /** The number of keys that the store accepted after the drop. */
   readonly laterKeys: number;
   /** The growth of the resident memory, at its peak. */
   readonly memoryBytes: number;
@@ -30,7 +30,7 @@ const KEYSPACES = 10;
 const DROPPED_KEYSPACE = 3;
 const BATCH_KEYS = 200;
 const SAMPLED_KEYS = 2000;
-/** The store has finished when it has not compacted for this many polls: longer than it takes to count as idle. */
+/** Compactions are taken as finished after this many polls without one. That is longer than the store needs to consider itself idle. */
 const QUIET_POLLS = 60;
 const POLL_MS = 100;
 
@@ -69,7 +69,7 @@ for (let sample = 0; sample < SAMPLED_KEYS; sample++) {
   assert.deepEqual(found && Buffer.from(found), isDropped ? undefined : valueOf(n), `key ${n}`);
 }
 await engine.close();
-// Linux starts `maxRSS` at the size of the parent process.
+// Read the peak from /proc, because Linux starts `maxRSS` at the size of the parent process.
 const peakKiB = Number(/VmHWM:\s*(\d+)/.exec(readFileSync('/proc/self/status', 'utf8'))?.[1]);
 const memoryBytes = peakKiB * 1024 - memoryBefore;
 const result: FillAndDrop = { keys, fullBytes, freedBytes, rewrittenBytes, laterKeys, memoryBytes };
@@ -83,7 +83,7 @@ function valueOf(n: number): Uint8Array {
   return values[Math.floor(n / KEYSPACES) % values.length] as Uint8Array;
 }
 
-/** Returns how many keys the store took before it had `count` or the disk was full. */
+/** Writes up to `count` keys, and returns how many the store accepted before the disk was full. */
 async function write(first: number, count: number): Promise<number> {
   let written = 0;
   for (; written < count; written += BATCH_KEYS) {

@@ -32,7 +32,7 @@ const key = Uint8Array.of(1);
 
 const storage = await openStorage(directory, { jobs: inlineJobs });
 await storage.put(key, key);
-// SQLite writes by `pwrite64`, and the log by `pwritev64`.
+// SQLite writes with `pwrite64` and the commit log with `pwritev64`, so this fault spares the commit log.
 disk.arm({ calls: ['write', 'pwrite64'], action: 'fail', error: 'EDQUOT', from: 1, count: Infinity });
 say(await codeOf(() => storage.flush()));
 say(await codeOf(() => openStorage(`${directory}.new`, { jobs: inlineJobs })));
