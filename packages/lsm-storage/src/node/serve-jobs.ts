@@ -26,8 +26,8 @@ import { packError } from './thread-errors.ts';
 import { ZstdCodec } from './zstd-codec.ts';
 
 /**
- * Codecs are reused by level. The garbage collector does not see their native memory, and may not run for thousands of
- * jobs.
+ * One codec is reused for each level. The garbage collector does not see a codec's native memory, so codecs created for each job could
+ * pile up for thousands of jobs.
  */
 const zstdCodecs: Map<number | undefined, Codec> = new Map();
 
@@ -48,8 +48,8 @@ function codecOf({ compression, level }: WorkerSettings): Codec {
 export function serveJobs(execute: (job: Job, ports: JobPorts) => Promise<JobResult>): void {
   const port = parentPort;
   if (port === null) throw new Error('jobs must be served by a worker thread, but this is the main thread');
-  // A flush returns its slabs, so the pool grows only to the size of the largest memtable.
-  // A frame lies in one slab. In smaller slabs, large groups would leave up to half of the memory unused.
+  // The pool needs no limit: each flush returns its slabs, so it grows only to the size of the largest memtable. A slab has room for
+  // two groups, because a frame cannot span slabs and smaller slabs could stay half empty.
   const pool = new SlabPool(2 * GROUP_BYTES, Infinity);
 
   const answer = async ({ job, settings, flag, progress }: JobRequest): Promise<void> => {

@@ -40,14 +40,13 @@ export function readValue(
   return from instanceof BlockWindows ? file.readForScan(value, from.on(value.file)) : file.read(value, from);
 }
 
-/** Returns the value file that a pointer refers to. */
 export function valueFileOf({ file: number }: ValuePointer, version: StoreVersion): ValueFile {
   const file = version.valueFiles.get(number);
   if (file === undefined) throw new Error(`value file ${number} is not among the live files of the store`);
   return file;
 }
 
-/** Decompresses a packed value into new memory. Its bytes were checked on arrival, but its codec may be missing. */
+/** Decompresses a memtable's value into new memory. Its checksum is already verified, but this fails if the store lacks its codec. */
 function unpacked(value: PackedValue, version: StoreVersion): Uint8Array {
   return openValue(value, value.rawLength, version.codec, IN_LOG);
 }

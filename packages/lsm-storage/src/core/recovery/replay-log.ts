@@ -60,8 +60,8 @@ export async function replayLog(
 }
 
 /**
- * Ends the logs that are kept for backups. This comes before any segment is set aside: new segments get the same numbers, and
- * would look as if they were kept already. If it fails, the next opening finds the same damage and tries again.
+ * Stops keeping log segments for backups. Call it before any segment is set aside: new segments reuse those numbers, and would look as
+ * if they were already kept. If it fails, the next open finds the same damage and tries again.
  */
 async function endKeptLogs(fileSystem: FileSystem): Promise<void> {
   const kept = new KeptSegments(fileSystem);
@@ -72,7 +72,7 @@ async function endKeptLogs(fileSystem: FileSystem): Promise<void> {
 
 /** Once this share of a segment is replayed, its total number of entries is estimated. */
 const RESERVING_SHARE = 0.25;
-/** The memtable gets room for this many times the estimate. */
+/** The memtable is preallocated for the estimated number of entries times this factor, in case the estimate is slightly low. */
 const RESERVING_MARGIN = 1.02;
 
 class LogReplay {
@@ -88,7 +88,7 @@ class LogReplay {
   #entriesReplayed = 0;
   #framesSkipped = 0;
   #bytesTruncated = 0;
-  /** The identity of the opening that wrote the previous segment. 0 if that segment was sealed or has no identity. */
+  /** The identity of the opening that left the previous segment unsealed. 0 if that segment was sealed or has no identity. */
   #unsealedBy = 0;
   #stoppedAt: RecoveryStop | undefined;
   #lostFiles: readonly string[] = [];
@@ -170,7 +170,8 @@ class LogReplay {
       const tail = new UnsyncedTail(header, syncsEachGroup);
       const found = await readSegment(file, number, (frame) => {
         this.#assertNext(frame, file.path);
-        // An opening seals a segment before it begins the next one.
+        // An opening seals a segment before it begins the next. So if the same opening left the previous one unsealed, that file is an
+        // old copy.
         if (identity !== 0 && identity === this.#unsealedBy) throw newerThanCopy(number);
         this.#replayFrame(frame, file.path);
         tail.add(frame);
@@ -179,7 +180,7 @@ class LogReplay {
       this.#unsealedBy = isSealed(found) ? 0 : identity;
       if (found.kind === 'broken') this.#refuseDamage(found, number, newest);
       else if (!newest && !found.sealed && found.bytes < (await file.size())) {
-        // The zeros after the last frame are truncated before the next segment begins.
+        // A segment's trailing zeros are truncated before the next segment is created, so zeros in an older segment mean corruption.
         throw new CorruptionError(file.path, found.bytes, 'it ends in zeros, and later segments follow');
       }
       if (!this.#readOnly && (newest || !isSealed(found))) await truncateAndSync(file, found, tail);
@@ -210,7 +211,7 @@ class LogReplay {
     this.#bytesTruncated += end.bytes - end.position;
     if (end.position > 0) return this.#keep(number, end.position);
     if (this.#readOnly) return;
-    // Not even the header of the segment is complete, so it never had an entry.
+    // Remove the segment: its header is incomplete, so it never held an entry.
     await this.#fileSystem.remove(segmentFileName(number));
     await this.#fileSystem.syncDirectory('');
   }

@@ -28,7 +28,7 @@ import type { VerifyDependencies } from './verify.ts';
 export interface ScrubPosition {
   /** The number of a run or value file. If that file is gone, the pass continues with the next lower one. */
   readonly file: number;
-  /** The offset of the next block; 0 at the start of the file. Past a run's last block, it counts the pages of its index. */
+  /** The offset of the next block; 0 at the start of the file. After a run's last block, each further offset stands for one index page. */
   readonly offset: number;
 }
 
@@ -44,7 +44,7 @@ export interface ScrubStep {
 interface ScrubbedFile {
   readonly name: BlockFileName;
   readonly blocks: BlockFile;
-  /** The number of its index pages in the manifest. */
+  /** The number of index pages that the manifest holds for this file. 0 for a value file. */
   readonly pages: number;
 }
 
@@ -60,7 +60,7 @@ export class Scrub {
     this.#reader = reader;
   }
 
-  /** Verifies about half a megabyte, or the whole log. Its reads give way to requests. @param from default: a new pass */
+  /** Verifies about half a megabyte, or the whole log, with reads of low priority. @param from default: a new pass */
   async step(from?: ScrubPosition): Promise<ScrubStep> {
     const { assertOpen, store, underWay } = this.#use;
     assertOpen();
@@ -148,7 +148,7 @@ export class Scrub {
     return { offset: walk.position, bytes: walk.position - offset };
   }
 
-  /** A damaged page counts as damage of its run, because a rewrite of the run replaces it. */
+  /** Verifies one index page. Damage is reported for the run and not for the manifest, because rewriting the run replaces the page. */
   async #verifyPage({ name, blocks }: ScrubbedFile, offset: number): Promise<Part> {
     const { manifest } = this.#use;
     const number = offset - blocks.end;
@@ -174,7 +174,7 @@ function scrubbedFileOf(live: StoreFile): ScrubbedFile {
   return { name: valueFile(blocks.number), blocks, pages: 0 };
 }
 
-/** Returns the damage only if a second read meets it too: a disk may misread once without having lost anything. */
+/** Retries a failed read once, and returns a `CorruptionError` only if the retry fails too, because a read error may be transient. */
 async function tryTwice<T>(path: string, read: () => Promise<T>): Promise<T | CorruptionError> {
   const attempt = (): Promise<T | CorruptionError> =>
     read().catch((error: unknown) => {

@@ -141,14 +141,14 @@ export function verifyStore(use: VerifyDependencies, options: VerifyOptions): Pr
   });
 }
 
-/** An unreadable file counts as damaged. */
+/** Converts a failed read or a missing file into a `CorruptionError`. Rethrows other errors. */
 function damageOf(error: unknown, path: string): CorruptionError {
   if (error instanceof CorruptionError) return error;
   if (!(error instanceof StorageError) || (error.code !== 'IO_ERROR' && error.code !== 'NOT_FOUND')) throw error;
   return new CorruptionError(path, 0, 'it cannot be read', { cause: error });
 }
 
-/** Ignores anything after `bytes`, because a read-only open leaves a torn tail in place. */
+/** Verifies a segment. Damage after its first `bytes` is ignored, because a read-only open leaves a torn tail in place. */
 function verifySegment(fileSystem: FileSystem, { number, bytes }: Segment, pace: Pace): Promise<void> {
   return withFile(fileSystem, segmentFileName(number), 'read', async (file) => {
     const end = await readSegment(pacedReads(file, pace), number, () => undefined);

@@ -42,7 +42,7 @@ const hashed: Uint8Array = new Uint8Array(MAX_KEY_BYTES);
 export const OVERHEAD_BYTES = 256;
 
 export class EntriesBlock {
-  /** The buffer that holds its bytes, if that may be recycled once the block is no longer needed. */
+  /** The buffer behind this block, which may be recycled once the block is no longer needed. `undefined` if it must not be recycled. */
   memory: Uint8Array | undefined;
   #raw: Uint8Array;
   #place: Place;
@@ -53,8 +53,8 @@ export class EntriesBlock {
   #end = 0;
   #wide = false;
   /**
-   * Holds the head of each key after the prefix, then the offset of each entry, then the end of the last one. It is one
-   * array because each array costs a lookup two more cache misses. A block with few lookups has no table.
+   * Holds each key's head (its first bytes after the prefix, as a number), then each entry's offset, then the end of the last entry. It
+   * is one array because each array costs a lookup two more CPU cache misses. It is built only after several lookups.
    */
   #table: Int32Array | undefined;
   #lookups = 0;
@@ -91,7 +91,7 @@ export class EntriesBlock {
     return (this.memory ?? this.#raw).length + search + OVERHEAD_BYTES;
   }
 
-  /** The index of the entry with this key, whose hash is {@link hashKey}'s; -1 if there is none. */
+  /** Returns the index of the entry with this key, or -1 if there is none. `hash` must be the key's {@link hashKey}. */
   find(key: Uint8Array, hash: number): number {
     if (this.#comparePrefix(key) !== 0) return -1;
     if (this.#index !== undefined) return this.#findIn(this.#index, key, hash);
@@ -100,7 +100,7 @@ export class EntriesBlock {
     return index < this.#count && this.#compareSuffix(index, key) === 0 ? index : -1;
   }
 
-  /** The index of the first entry whose key is not smaller; `count` if there is none. */
+  /** Returns the index of the first entry whose key is at least `key`, or `count` if there is none. */
   lowerBound(key: Uint8Array): number {
     this.#lookups++;
     const order = this.#comparePrefix(key);
@@ -172,7 +172,7 @@ export class EntriesBlock {
     return { key, meta, deadline, value };
   }
 
-  /** The key must begin with the prefix. */
+  /** Finds an entry through the hash index. Only suffixes are compared, so `key` must begin with the block's prefix. */
   #findIn(index: HashIndex, key: Uint8Array, hash: number): number {
     for (let slot = index.next(hash); slot >= 0; slot = index.next(hash, slot + 1)) {
       const found = index.indexAt(slot);
@@ -197,7 +197,7 @@ export class EntriesBlock {
     return index;
   }
 
-  /** The key must begin with the prefix. */
+  /** Finds the first entry that is not below `key`. Only suffixes are compared, so `key` must begin with the block's prefix. */
   #lowerBound(key: Uint8Array): number {
     let low = 0;
     let high = this.#count;
@@ -228,7 +228,7 @@ export class EntriesBlock {
     return table;
   }
 
-  /** Negative if every key that begins with the prefix is smaller, positive if every one is greater, else 0. */
+  /** Returns a negative number if all keys with the block's prefix are below `key`, a positive one if all are above, and 0 otherwise. */
   #comparePrefix(key: Uint8Array): number {
     const raw = this.#raw;
     const start = this.#prefixStart;
@@ -241,7 +241,7 @@ export class EntriesBlock {
     return shared < length ? 1 : 0;
   }
 
-  /** The key must begin with the prefix. */
+  /** Compares an entry's key with `key`. It skips the block's prefix, so `key` must begin with that prefix. */
   #compareSuffix(index: number, key: Uint8Array): number {
     const end = this.#suffixEnd(index);
     const start = this.#at;

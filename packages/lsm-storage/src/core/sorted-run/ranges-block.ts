@@ -15,7 +15,7 @@ import { runFooterOf } from './run-footer.ts';
 const NO_END = 0;
 const HAS_END = 1;
 
-/** Raw bytes after which a block of ranges ends. */
+/** A block of ranges ends once its uncompressed size reaches this many bytes. */
 const BLOCK_BYTES = 64 * 1024;
 
 /** Encodes the ranges into as many blocks as necessary. */
