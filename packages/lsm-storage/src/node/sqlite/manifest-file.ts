@@ -29,6 +29,7 @@ class ManifestFile extends SqliteManifest {
   constructor(path: string) {
     const beforeLoad = (database: SqliteDatabase): void => {
       this.#database = database;
+      this.#eraser ??= new ManifestEraser(database, path);
       refuseForeignLogOf(path);
       makeDurable(database);
       writeLogAgain(path);
@@ -43,7 +44,6 @@ class ManifestFile extends SqliteManifest {
   }
 
   override commit(edit: ManifestEdit): Promise<void> {
-    this.#eraser?.restart();
     return this.#findingShortage(() => {
       const identity = edit.openings?.at(-1)?.identity;
       return identity === this.#identity ? super.commit(edit) : this.#recordOpening(edit, identity);
@@ -54,7 +54,7 @@ class ManifestFile extends SqliteManifest {
     return this.#findingShortage(async () => {
       const path = resolve(this.#directory, MANIFEST_FILE);
       try {
-        return await (this.#eraser ??= new ManifestEraser(this.#database as SqliteDatabase, path)).step();
+        return await (this.#eraser as ManifestEraser).step();
       } catch (cause) {
         throw cause instanceof StorageError || manifestError(cause) !== cause
           ? cause
@@ -64,9 +64,7 @@ class ManifestFile extends SqliteManifest {
   }
 
   override async close(): Promise<void> {
-    const eraser = this.#eraser;
-    this.#eraser = undefined;
-    await super.close().finally(() => eraser?.close());
+    await super.close().finally(() => this.#eraser?.close());
   }
 
   async #findingShortage<T>(work: () => Promise<T>): Promise<T> {
