@@ -206,7 +206,7 @@ describe('files of an application', () => {
     const next = `${String(Number.parseInt(segment!, 10) + 1).padStart(10, '0')}.log`;
     await writeFile(join(store, next), 'my own\n');
     expect(String(await valueIn(store))).toContain(
-      `${next} is corrupted at byte 0: it does not begin with "kv-log"; if it`,
+      `${next} is corrupted at byte 0: it does not begin with "kv-log"; if the file does not belong to the store`,
     );
     expect(await readdir(store)).toContain(next);
   });
