@@ -7,32 +7,31 @@ const page = read('../README.md');
 const rows = page.split('\n').map((line) => line.split('|').map((cell) => cell.trim()));
 const readme = read('../../../README.md').replace(/\s+/g, ' ');
 
-/** The speeds of our store and of MongoDB in the manual's table of cold data. */
-function speedsOf(workload: string) {
-  const titles = rows.find((cells) => cells.includes('ours') && cells.includes('mongodb'))!;
-  const row = rows.find((cells) => cells[1] === `\`${workload}\`` && cells[2]?.startsWith('10 kB'))!;
-  return { ours: row[titles.indexOf('ours')], mongodb: row[titles.indexOf('mongodb')] };
+/** The best rate of a workload in the manual's table of overload. */
+function bestRateOf(workload: string, system: string) {
+  const table = rows.slice(rows.findIndex((cells) => cells.includes('best rate')));
+  return table.find(([, name, engine]) => name === `\`${workload}\`` && engine === system)![3];
 }
 
-it('gives the README the figures that the table has for more data than memory', () => {
-  const [writes, reads] = [speedsOf('put-cold'), speedsOf('get-cold')];
-  expect(readme).toContain(`| durable writes | ${writes.ours} | ${writes.mongodb} |`);
-  expect(readme).toContain(`| reads from one replica | ${reads.ours} | ${reads.mongodb} |`);
+it.each([
+  ['durable writes of 1 kB', 'put'],
+  ['linearizable writes of 1 kB', 'strong-put'],
+  ['atomic changes of two keys', 'atomic'],
+])('gives the README the rate of %s', (title, workload) => {
+  expect(readme).toContain(`| ${title} | ${bestRateOf(workload, 'ours')} | ${bestRateOf(workload, 'etcd')} |`);
 });
 
-it('gives the README the sizes of that measurement', () => {
-  const [, compressed, budget] = /(\S+ MiB) after compression\. Our memory budget is (\S+ MiB)/.exec(page)!;
-  expect(readme).toContain(`(${compressed} compressed)`);
-  expect(readme).toContain(`${budget} memory budget`);
+it('gives the README the latency of a get, in memory and on disk', () => {
+  const [warm, cold] = ['healthy', 'more data than memory'].map((wanted) =>
+    rows.find(([, condition, system]) => condition === wanted && system === 'kv')!.slice(3),
+  );
+  expect(readme).toContain(`a p50 of ${warm[0]} ms and a p99 of ${warm[1]} ms`);
+  expect(readme).toContain(`these are ${cold[0]} ms and ${cold[1]} ms`);
 });
 
-it('gives the README the latency of a healthy get', () => {
-  const [, , , p50, p99] = rows.find(([, condition, system]) => condition === 'healthy' && system === 'kv')!;
-  expect(readme).toContain(`a p50 of ${p50} ms and a p99 of ${p99} ms`);
-});
-
-it('gives the README the throughput of six and of twelve nodes', () => {
-  const table = rows.slice(rows.findIndex((cells) => cells.includes('throughput ÷ three nodes')));
-  const [six, twelve] = ['6', '12'].map((size) => table.find(([, nodes]) => nodes === size)![2]);
-  expect(readme).toContain(`six nodes serve ${six} times as much as three, and twelve ${twelve} times`);
+it.each(['overload', 'latency'])('measured %s with the release and the processor that the README names', (suite) => {
+  const [, release, processor] = /figures with (\S+)\. .*? two cores of an? (.*?)\./.exec(readme)!;
+  const figures = page.split(`figures:${suite} -->`)[1];
+  expect(figures).toContain(`Programs: ours ${release},`);
+  expect(figures).toContain(`2 × ${processor},`);
 });
