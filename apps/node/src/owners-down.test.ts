@@ -32,7 +32,7 @@ afterAll(async () => {
   await cluster.close();
 });
 
-it('every read of the SDK fails with TOO_FEW_REPLICAS, but a later write can be read', async () => {
+it('while the only owner of a key is down, SDK reads fail with TOO_FEW_REPLICAS until the key is written again', async () => {
   const [store, key] = [kv.keyspace('default'), keys[0]!];
   const scan = async () => {
     for await (const _ of store.scan({ prefix: key }));

@@ -177,7 +177,7 @@ describe('many calls at once', () => {
     expect(cluster.time.now - startedAt).toBeGreaterThan(100_000);
   });
 
-  it('wait in the client once the nodes refuse them, and keep their versions', async () => {
+  it('queue in the client after BUSY, and each retried write keeps its version', async () => {
     // The nodes together do 100 writes a second.
     const [written, busy] = [writeReply(cluster, 'applied'), refuse('BUSY')];
     await outcomes(Array.from({ length: 2000 }, (_, n) => values.set(`${n}`, n)));

@@ -66,7 +66,7 @@ it('a write to nodes that are 100 ms away is sent once', async () => {
   expect((await watch(write)).asked).toHaveLength(1);
 });
 
-it('a write that takes 120 ms is sent once after BUSY', async () => {
+it('a write of 120 ms is not hedged just after a read got BUSY', async () => {
   cluster.everywhere(refuse('BUSY'));
   await cluster.failure(values.get('b', { timeoutMs: 20 }));
   cluster.everywhere(queueFor(120));

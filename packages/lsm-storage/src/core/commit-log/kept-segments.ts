@@ -60,7 +60,7 @@ export class KeptSegments {
     });
   }
 
-  /** Links the store's `sealed` segments and returns all segments of a name. Throws `NOT_FOUND` for an unknown name. */
+  /** Hard-links the `sealed` segments into the archive `name`, and returns all its segments. Throws `NOT_FOUND` without that archive. */
   of(name: string, sealed: () => readonly Segment[]): Promise<readonly Segment[]> {
     return this.#next(async (kept) => {
       for (const { number } of sealed()) await this.#keep(kept, name, number);

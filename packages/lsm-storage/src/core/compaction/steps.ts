@@ -71,7 +71,7 @@ export function spaceNeeded(plan: CompactionPlan, runs: readonly RunOutline[], f
   return Math.min(bytesOf(files), stepBytes) + plannedValueBytes(plan, runs);
 }
 
-/** The most that one step writes for the base, and for the files of newer runs that begin in its window. */
+/** The most bytes that one step writes: its files of the oldest run, and the files of newer runs that begin in its key range. */
 export function maxStepBytes(newerRuns: number, fragmentBytes: number, largestFileBytes: number): number {
   // A step takes whole files, so it may exceed its limit by one file of the oldest input and by one file of the newer runs.
   const base = fragmentBytes + largestFileBytes;

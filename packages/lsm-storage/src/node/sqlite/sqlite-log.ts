@@ -9,7 +9,7 @@ const LOG_MAGIC = 0x377f0682;
 /** The offset of the two header bytes that select the journal mode. 1 means no write-ahead log. */
 const VERSIONS_AT = 18;
 
-/** A frame: a page as a transaction left it. */
+/** One frame of the write-ahead log: the number of a page, and the bytes that a transaction wrote to that page. */
 export interface Page {
   readonly number: number;
   readonly bytes: Buffer;
