@@ -42,7 +42,7 @@ export class Departures implements Service {
     return [
       ...[parts.handshake, parts.latencies, parts.responsiveness, parts.reach],
       ...[parts.incarnations, parts.addresses, parts.redisAddresses, parts.membership],
-      ...[parts.strong, parts.atomic, parts.watches, parts.activity],
+      ...[parts.strong, parts.atomic, parts.scanner, parts.watches, parts.activity],
       ...[parts.hints, parts.replayer, parts.hintTraffic],
     ];
   }

@@ -8,6 +8,7 @@ import { crc32, defaultFounding } from '@kv/wire/internal';
 import type { Uses } from '../../base/basics.ts';
 import { countPage } from '../../base/count-requests.ts';
 import { RequestError } from '../../base/errors.ts';
+import type { IsGone } from '../../base/forget-members.ts';
 import { kindOf } from '../../base/keyspace-kind.ts';
 import { MemberSpeeds } from '../../base/member-speeds.ts';
 import { maxTimeoutMs } from '../../base/options.ts';
@@ -37,6 +38,8 @@ export class Scanner {
   readonly #parts: ScannerParts;
   readonly #readerParts: StretchReaderParts;
   readonly #readAhead = new ReadAheadLimit();
+  /** Scans share the hedge budget with other reads, but not the latencies: many keys take longer than one. */
+  readonly #latencies = new MemberSpeeds();
 
   constructor(parts: ScannerParts) {
     const { alarm, clock, counters, follower, hedges, links, membership, options, peers, self, slices, topology } =
@@ -44,12 +47,15 @@ export class Scanner {
     this.#parts = parts;
     this.#readerParts = {
       ...{ alarm, clock, counters, follower, hedges, links, membership, options, peers, self, slices, topology },
-      // Scans share the hedge budget with other reads, but not the latencies: many keys take longer than one.
-      latencies: new MemberSpeeds(),
+      latencies: this.#latencies,
       plans: new PartitionPlans(parts),
       reach: parts.reach,
       treeShortcut: new TreeShortcut(parts),
     };
+  }
+
+  forgetMembers(isGone: IsGone): void {
+    this.#latencies.forgetMembers(isGone);
   }
 
   /** @throws RequestError before anything is sent */

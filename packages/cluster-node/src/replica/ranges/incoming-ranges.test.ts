@@ -26,3 +26,17 @@ it('a handover does not count as complete if the copy restarted while this was b
   written();
   expect([await noted, incomingRanges.of(range)]).toEqual([false, { since: 5, state: 'copying' }]);
 });
+
+it('between forgets the received ranges of a dropped keyspace, although none of them is moving', () => {
+  const incomingRanges = new IncomingRanges({ scan } as never, 'self');
+  const kept = { partition: 1, keyspaceId: 2 };
+  incomingRanges.begin(kept, 5);
+  const topologyWith = (...ids: number[]) => {
+    const keyspaces = ids.map((id) => ({ id }));
+    const keyspaceById = (wanted: number) => keyspaces.find(({ id }) => id === wanted);
+    return { state: { partitions: 8, keyspaces }, keyspaceById } as never;
+  };
+  incomingRanges.between(topologyWith(1, 2), topologyWith(2));
+  expect([incomingRanges.of(range), incomingRanges.of(kept)?.since]).toEqual([undefined, 5]);
+  expect(incomingRanges.ownRecords()).toHaveLength(1);
+});

@@ -65,22 +65,27 @@ export class IncomingRanges {
   /** Returns the operations to include in the write that stores the epoch `after`. */
   between(before: PlacedTopology, after: PlacedTopology): BatchOperation[] {
     if (partitioningOf(before.state) !== partitioningOf(after.state)) return this.#acrossSplit(before, after);
+    this.#forgetDropped(before, after);
     const moving = [before, after].flatMap(({ state }) => state.elastic?.moving ?? []);
     const ranges = new Map(moving.map((move) => [numberOfRange(move), move]));
     return [...ranges].flatMap(([number, { partition, keyspaceId }]) => {
       const range = { partition, keyspaceId };
       const keyspace = after.keyspaceById(keyspaceId);
-      if (keyspace === undefined) {
-        // The keyspace was dropped. The same write erases all of it.
-        this.#records.delete(number);
-        return [];
-      }
+      if (keyspace === undefined) return [];
       const { step } = after.moveOf(range) ?? {};
       if (step?.to === this.#self) return this.of(range)?.since === step.since ? [] : this.begin(range, step.since);
       if (after.holds(this.#self, keyspace, partition)) return [];
       const hadCopy = this.#records.delete(number) || before.holds(this.#self, keyspace, partition);
       return hadCopy ? this.#erase(range) : [];
     });
+  }
+
+  /** The write that stores `after` erases the stored records of a dropped keyspace, together with its data. */
+  #forgetDropped(before: PlacedTopology, after: PlacedTopology): void {
+    const isDropped = (id: number): boolean => after.keyspaceById(id) === undefined;
+    if (!before.state.keyspaces.some(({ id }) => isDropped(id))) return;
+    for (const number of this.#records.keys())
+      if (isDropped(rangeNumbered(number).keyspaceId)) this.#records.delete(number);
   }
 
   /**
