@@ -22,9 +22,8 @@ it.each([
 });
 
 it('gives the README the latency of a get, in memory and on disk', () => {
-  const [warm, cold] = ['healthy', 'more data than memory'].map((wanted) =>
-    rows.find(([, condition, system]) => condition === wanted && system === 'kv')!.slice(3),
-  );
+  const rowOf = (wanted: string) => rows.find(([, condition, system]) => condition === wanted && system === 'kv')!;
+  const [warm, cold] = [rowOf('healthy').slice(3), rowOf('more data than memory').slice(3)];
   expect(readme).toContain(`a p50 of ${warm[0]} ms and a p99 of ${warm[1]} ms`);
   expect(readme).toContain(`these are ${cold[0]} ms and ${cold[1]} ms`);
 });
