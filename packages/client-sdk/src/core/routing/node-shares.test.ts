@@ -4,6 +4,8 @@ import { type Behaviour, FakeCluster, type FakeNode } from '../../testing/fake-c
 import type { KvClient } from '../api/client.ts';
 import type { Keyspace } from '../api/keyspace.ts';
 import type { CallOptions } from '../values/options.ts';
+import { NodeShares } from './node-shares.ts';
+import { maxBytesInFlight } from './send-queue.ts';
 
 let cluster: FakeCluster;
 let kv: KvClient;
@@ -95,6 +97,19 @@ describe('NodeShares', () => {
     await slow.time.pass(30_000);
     isDone = true;
     expect(outcome).toBe('applied');
+  });
+
+  it('offers a large request to its unused share when a request to another node frees the bytes', () => {
+    const topology = { info: { members: Array.from({ length: 24 }) }, nameAt: () => 'node' };
+    const shares = new NodeShares(() => topology as never);
+    const requestTo = (node: string, bytes: number) =>
+      ({ request: { kind: 'write', bytes, to: { keyspaceId: 1, replicas: [node] } } }) as never;
+    const [filling, large, wait] = [requestTo('a', maxBytesInFlight), requestTo('b', 1_000_000), {} as never];
+    shares.count(filling, 1);
+    shares.waits(large, wait);
+    expect(shares.next(large)).toBeUndefined();
+    shares.count(filling, -1);
+    expect(shares.next(filling)).toBe(wait);
   });
 
   it('keeps large values within the common limit of bytes', async () => {

@@ -35,6 +35,8 @@ export class NodeShares implements Shares {
   readonly #writes = new Map<string, Set<Queued>>();
   /** The bytes in flight to all nodes. */
   #bytes = 0;
+  /** True after the bytes have fallen below their limit. A large request may then fit into any unused share. */
+  #hasFreedBytes = false;
 
   constructor(topology: () => TopologyView) {
     this.#topology = topology;
@@ -53,10 +55,13 @@ export class NodeShares implements Shares {
   }
 
   next(beside: Queued): QueueWait | undefined {
-    const share = this.#shareOf(beside);
-    if (share === undefined || share.waiting.size === 0) return undefined;
-    const [queued, wait] = share.waiting.entries().next().value as [Queued, QueueWait];
-    return this.#mayPass(queued, share) ? wait : undefined;
+    if (!this.#hasFreedBytes) return this.#nextIn(this.#shareOf(beside));
+    for (const share of this.#shares.values()) {
+      const wait = this.#nextIn(share);
+      if (wait !== undefined) return wait;
+    }
+    this.#hasFreedBytes = false;
+    return undefined;
   }
 
   waits(queued: Queued, wait: QueueWait): () => void {
@@ -79,7 +84,9 @@ export class NodeShares implements Shares {
     if (share === undefined) return;
     share.requests += change;
     share.bytes += change * queued.request.bytes;
+    const wasFull = this.#bytes >= maxBytesInFlight;
     this.#bytes += change * queued.request.bytes;
+    if (wasFull && this.#bytes < maxBytesInFlight) this.#hasFreedBytes = true;
   }
 
   keepsRefused(queued: Queued, sentAt: number, now: number): boolean {
@@ -92,6 +99,12 @@ export class NodeShares implements Shares {
     // Weight each request by the number of nodes. A node gets only its part of the requests, but its limit must adapt as quickly as the
     // common limit.
     this.#shareOf(queued)?.limit.count(isLate, this.#nodes);
+  }
+
+  #nextIn(share: Share | undefined): QueueWait | undefined {
+    if (share === undefined || share.waiting.size === 0) return undefined;
+    const [queued, wait] = share.waiting.entries().next().value as [Queued, QueueWait];
+    return this.#mayPass(queued, share) ? wait : undefined;
   }
 
   #mayPass(queued: Queued, share: Share): boolean {
