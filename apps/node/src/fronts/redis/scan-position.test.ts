@@ -43,7 +43,11 @@ it('SCAN finds every key although the partitions split between its pages', async
   using first = new RespClient(cluster.redisPorts[0]!);
   using second = new RespClient(cluster.redisPorts[1]!);
   const all = [...spread, ...tagged];
-  expect(new Set(await first.run(...all.map((key) => `SET ${key} 1`)))).toEqual(new Set(['+OK']));
+  // One pipeline of all keys would overload the nodes of a busy machine.
+  for (let from = 0; from < all.length; from += 50) {
+    const commands = all.slice(from, from + 50).map((key) => `SET ${key} 1`);
+    expect(new Set(await first.run(...commands))).toEqual(new Set(['+OK']));
+  }
 
   const [atOneNode, inOneTag] = [new Scan('*', first), new Scan('{tag}*', first)];
   const atTwoNodes = new Scan('key-*', first, second);
