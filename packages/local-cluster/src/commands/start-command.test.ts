@@ -114,7 +114,7 @@ describe('npm start -- --data-centres', () => {
     ['berlin=1,berlin=2', {}, 'needs different names'],
     ['berlin=0,paris=3', {}, 'needs at least one node'],
     ['a/b=1', {}, 'a name of letters'],
-    ['berlin=30,paris=3', {}, 'at most 32 nodes'],
+    ['berlin=30,paris=3', {}, 'must not exceed 32 nodes'],
     ['berlin=3', { nodes: 3 }, 'leave out nodes and autoscale'],
     ['berlin=3', { autoscale: { from: 3, to: 4 } }, 'leave out nodes and autoscale'],
   ])('refuses %s with %j', async (dataCentres, more, message) => {
