@@ -91,7 +91,7 @@ export class EntriesBlock {
     return (this.memory ?? this.#raw).length + search + OVERHEAD_BYTES;
   }
 
-  /** Returns the index of the entry with this key, or -1 if there is none. `hash` must be the key's {@link hashKey}. */
+  /** Returns the index of the entry with this key, or -1 if the block lacks the key. `hash` must be the key's {@link hashKey}. */
   find(key: Uint8Array, hash: number): number {
     if (this.#comparePrefix(key) !== 0) return -1;
     if (this.#index !== undefined) return this.#findIn(this.#index, key, hash);
@@ -100,7 +100,7 @@ export class EntriesBlock {
     return index < this.#count && this.#compareSuffix(index, key) === 0 ? index : -1;
   }
 
-  /** Returns the index of the first entry whose key is at least `key`, or `count` if there is none. */
+  /** Returns the index of the first entry whose key is at least `key`, or `count` if all keys are smaller. */
   lowerBound(key: Uint8Array): number {
     this.#lookups++;
     const order = this.#comparePrefix(key);

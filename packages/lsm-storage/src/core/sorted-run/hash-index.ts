@@ -37,7 +37,7 @@ export class HashIndex {
     slots[slot] = (hash & 0xffff0000) | (index + 1);
   }
 
-  /** Returns the first slot at or after `from` whose entry may have this hash, or -1 if there is none. */
+  /** Returns the first slot at or after `from` whose entry may have this hash, or -1 if no such slot exists. */
   next(hash: number, from: number = hash): number {
     const slots = this.#slots;
     const mask = slots.length - 1;
