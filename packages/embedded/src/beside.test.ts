@@ -103,6 +103,7 @@ describe('serve', () => {
     const { port } = other.address() as AddressInfo;
     await expect(kv.serve({ port })).rejects.toThrow(`port ${port} is taken`);
     await expect(kv.serve({ port: 70_000 })).rejects.toMatchObject({ code: 'INVALID_OPTION' });
+    await expect(kv.serve({ token: 'secret' } as never)).rejects.toThrow(/^serve has no option token: [a-z ]+ port$/);
     await kv.serve({ port: 0 });
     await expect(kv.serve({ port })).rejects.toThrow('already');
   });

@@ -163,7 +163,7 @@ describe('stopped nodes', () => {
 });
 
 it.each([
-  ['./data', "the options of openKv must be an object such as { data: './data' }, got './data'"],
+  ['./data', "the options of openKv must be an object such as { data: './data' }, got a string"],
   [null, 'got null'],
   [new URL('file:///data'), 'the options of openKv must be an object'],
   [
@@ -181,6 +181,7 @@ it.each([
   [{ tracer: null }, 'tracer must be'],
   [{ data: '' }, "data must be the path of a directory, got ''"],
   [{ data: null }, 'got null'],
+  [{ data: new URL('kvs://host?token=secret') }, /got \[object URL\]$/],
   [{ data: 's3://bucket/data' }, 'data takes a path on this machine, but got a URL (s3://…)'],
   [{ data: ':memory:' }, 'leave out the option data'],
   [{ data: './data', nodes: 3 }, 'a store in a directory has one node'],

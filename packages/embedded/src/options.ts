@@ -28,9 +28,7 @@ const minEraseWithinMs = 10_000;
 export function checkOptions(options: OpenKvOptions): void {
   // A string, URL or array here is meant as a folder. Without this check the store would silently be in memory.
   if (Object.prototype.toString.call(options) !== '[object Object]') {
-    throw invalid(
-      `the options of openKv must be an object such as { data: './data' }, got ${inspect(options, { depth: -1 })}`,
-    );
+    throw invalid(`the options of openKv must be an object such as { data: './data' }, got ${typeOf(options)}`);
   }
   const unknown = Object.keys(options).find((name) => !names.includes(name));
   if (unknown !== undefined) throw invalid(`openKv has no option ${unknown}: its options are ${names.join(', ')}`);
@@ -62,7 +60,7 @@ export function checkOptions(options: OpenKvOptions): void {
 /** @throws EmbeddedError INVALID_OPTION */
 export function checkedFolder(name: string, path: unknown): string {
   if (typeof path !== 'string' || path === '')
-    throw invalid(`${name} must be the path of a directory, got ${inspect(path)}`);
+    throw invalid(`${name} must be the path of a directory, got ${typeOf(path)}`);
   const url = findUrlAsPath(path);
   if (url === undefined) return path;
   if (url.existing === undefined) throw invalid(`${name} ${url.message}`);
@@ -72,12 +70,19 @@ export function checkedFolder(name: string, path: unknown): string {
 
 /** @param options of `serve` @throws EmbeddedError INVALID_OPTION */
 export function checkedPort(options: { readonly port?: number | undefined }): number | undefined {
-  if (typeof options !== 'object' || options === null || Object.keys(options).some((name) => name !== 'port')) {
-    throw invalid(`serve takes only a port, as in { port: 7400 }, got ${inspect(options)}`);
-  }
+  if (typeof options !== 'object' || options === null)
+    throw invalid(`the options of serve must be an object such as { port: 7400 }, got ${typeOf(options)}`);
+  const unknown = Object.keys(options).find((name) => name !== 'port');
+  if (unknown !== undefined) throw invalid(`serve has no option ${unknown}: its only option is port`);
   const { port } = options;
   if (port === undefined || (Number.isInteger(port) && port >= 0 && port <= 65_535)) return port;
   throw invalid(`port must be a whole number from 0 to 65535, got ${inspect(port)}`);
+}
+
+/** Hides the content of texts and objects, because a URL or an option of `connect` may hold a secret. */
+function typeOf(value: unknown): string {
+  if (typeof value === 'string' && value !== '') return 'a string';
+  return typeof value === 'object' && value !== null ? Object.prototype.toString.call(value) : inspect(value);
 }
 
 function invalid(message: string): EmbeddedError {
