@@ -44,6 +44,7 @@ export interface TestClusterSettings {
   readonly options?: Partial<ClusterNodeOptions>;
   readonly codec?: Codec;
   readonly strategies?: Strategies;
+  readonly tracer?: ClusterNodePorts['tracer'];
   /** The space that each member's disk reports. The disk accepts writes regardless. */
   readonly diskSpace?: (member: TestMember) => DiskSpace;
   readonly scaling?: (member: TestMember) => ScalingPorts;
@@ -322,6 +323,7 @@ export class TestCluster {
     };
     const { diskSpace, scaling } = this.#settings;
     return {
+      tracer: this.#settings.tracer,
       ...(scaling !== undefined && { autoscaler: scaling(member) }),
       ...(diskSpace !== undefined && { diskSpace: () => diskSpace(member) }),
       clock: { wallMs: () => this.time.wallMs() + member.clockAheadMs, monotonicMs: () => this.time.monotonicMs() },

@@ -128,8 +128,10 @@ export function createHttpApp(dependencies: HttpAppDependencies): HttpApp {
   };
   addKeyRoutes(app, withEntrance);
   // `--cors` disables the shortcut for key requests, because a middleware must add headers to every answer.
-  if (origins.length === 0)
-    app.shortcut = keyShortcut({ handlers: keyHandlers(withEntrance), access, problemOf, mayRead });
+  if (origins.length === 0) {
+    const hasTracer = dependencies.tracer !== undefined;
+    app.shortcut = keyShortcut({ handlers: keyHandlers(withEntrance), access, problemOf, mayRead, hasTracer });
+  }
   addKeyspaceRoutes(app, withEntrance);
   addScanRoutes(app, withEntrance);
   addWatchRoutes(app, { ...withEntrance, problemOf, watches: () => member().watches });

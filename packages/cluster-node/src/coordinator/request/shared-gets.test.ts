@@ -144,11 +144,18 @@ it('gets with different quorums share no read', async () => {
   expect(ends.flat()).toMatchObject([2, 2, 3, 3].map((needed) => ({ receipt: { needed } })));
 });
 
-it('a traced get has a read of its own', async () => {
+it.each([
+  ['has a read of its own if the node has a tracer', { begin: () => undefined }, 5],
+  ['shares a read if the node has no tracer', undefined, 2],
+])('a traced get %s', async (_, tracer, reads) => {
+  await cluster.close();
+  cluster = await TestCluster.start({ turn: setImmediate, partitions: 8, options: { hedgeShare: 0 }, tracer });
+  await cluster.elapse(100);
+  at = cluster.members[0]!;
   holdAnswers();
   begin(5, { traceparent: '00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01' });
   await deliverFrames();
-  expect(held).toHaveLength(5);
+  expect(held).toHaveLength(reads);
 });
 
 it('the gets that wait are refused if their keyspace is dropped', async () => {

@@ -66,17 +66,19 @@ const mask = 2 ** 30 - 1;
 /** Shared reads have their own turn at the disks, so that no get waits behind the backlog of another get's client. */
 const sharedTenant: Tenant = { owner: mask, connection: 0 };
 
-export type MakeSharedGets = <Result>(parts: Uses<'alarm' | 'clock'>, reader: Reader<Result>) => SharedGets<Result>;
+type SharedGetsParts = Uses<'alarm' | 'clock' | 'tracer'>;
+
+export type MakeSharedGets = <Result>(parts: SharedGetsParts, reader: Reader<Result>) => SharedGets<Result>;
 
 export class SharedGets<Result> {
   readonly reader: Reader<Result>;
-  readonly #parts: Uses<'alarm' | 'clock'>;
+  readonly #parts: SharedGetsParts;
   /** The number of running reads, by the checksum of their key. Keys with one checksum may wait for each other, but share nothing. */
   readonly #running = new Map<number, number>();
   /** The groups whose read has not begun, by the same checksum. */
   readonly #waiting = new Map<number, Group<Result>[]>();
 
-  constructor(parts: Uses<'alarm' | 'clock'>, reader: Reader<Result>) {
+  constructor(parts: SharedGetsParts, reader: Reader<Result>) {
     this.#parts = parts;
     this.reader = reader;
   }
@@ -84,8 +86,9 @@ export class SharedGets<Result> {
   get(get: Get<Result>): void {
     const { request, context, done } = get;
     const checksum = (crc32(request.key) ^ context.keyspaceId) & mask;
-    // The spans of the replicas have one parent, so a traced get needs a read of its own.
-    const mayShare = request.traceparent === undefined && request.isForWatch !== true;
+    // The spans of the replicas have one parent, so a get that this node traces needs a read of its own.
+    const isTraced = request.traceparent !== undefined && this.#parts.tracer !== undefined;
+    const mayShare = !isTraced && request.isForWatch !== true;
     if (mayShare && (this.#running.get(checksum) ?? 0) >= maxUnsharedReads) this.#wait(checksum, get);
     else this.#read(checksum, context, done);
   }

@@ -58,6 +58,19 @@ it.each([
 ])('keyShortcut decides whether to handle a request (%s): %s %s %j', (isTaken, method, url, headers) => {
   const wait = (): Promise<Answer> => new Promise(() => undefined);
   const handlers = { GET: wait, PUT: wait, DELETE: wait };
-  const shortcut = keyShortcut({ handlers, access: undefined, problemOf: () => expect.unreachable() });
+  const shortcut = keyShortcut({ handlers, access: undefined, problemOf: () => expect.unreachable(), hasTracer: true });
   expect(shortcut({ incoming: { method, url, headers } } as never) !== undefined).toBe(isTaken);
+});
+
+it('keyShortcut handles a request with a recorded trace if the node has no tracer', () => {
+  const wait = (): Promise<Answer> => new Promise(() => undefined);
+  const handlers = { GET: wait, PUT: wait, DELETE: wait };
+  const shortcut = keyShortcut({
+    handlers,
+    access: undefined,
+    problemOf: () => expect.unreachable(),
+    hasTracer: false,
+  });
+  const headers = { host: 'localhost', traceparent: `00-${'1'.repeat(32)}-${'1'.repeat(16)}-01` };
+  expect(shortcut({ incoming: { method: 'GET', url: `${keys}/a`, headers } } as never)).toBeInstanceOf(Promise);
 });

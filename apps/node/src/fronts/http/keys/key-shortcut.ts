@@ -20,13 +20,15 @@ export interface KeyShortcutDependencies {
   readonly problemOf: (error: unknown) => Problem;
   /** False if a read with this `Host` is refused. Default: every host may read. */
   readonly mayRead?: ((host: string) => boolean) | undefined;
+  /** True if the node makes spans. */
+  readonly hasTracer: boolean;
 }
 
 /** Hono's adapter accepts all targets and hosts that match these. It must check the others itself. */
 const ordinaryTarget = /^\/v1\/keyspaces\/[\w.-]+\/keys\/[^\\]*$/;
 const ordinaryHost = /^[a-z0-9._-]+(?::[1-5]?\d{4})?$/;
 
-export function keyShortcut({ handlers, access, problemOf, mayRead }: KeyShortcutDependencies): Shortcut {
+export function keyShortcut({ handlers, access, problemOf, mayRead, hasTracer }: KeyShortcutDependencies): Shortcut {
   const othersRead = sharedImmediate();
   const serve = async (handler: KeyHandler, env: HttpBindings): Promise<void> => {
     await othersRead();
@@ -41,6 +43,7 @@ export function keyShortcut({ handlers, access, problemOf, mayRead }: KeyShortcu
     const { incoming } = env;
     const { method } = incoming;
     if ((method !== 'GET' && method !== 'PUT' && method !== 'DELETE') || !isOrdinary(incoming)) return undefined;
+    if (hasTracer && recordedParentOf(incoming) !== undefined) return undefined;
     if (method !== 'PUT' && hasBody(incoming)) return undefined;
     if (method === 'GET' && mayRead?.(incoming.headers.host ?? '') === false) return undefined;
     return serve(handlers[method], env);
@@ -64,8 +67,7 @@ function sharedImmediate(): () => Promise<void> {
 
 function isOrdinary(incoming: IncomingMessage): boolean {
   const { url = '', headers } = incoming;
-  if (recordedParentOf(incoming) !== undefined || headers.origin !== undefined) return false;
-  return ordinaryTarget.test(url) && ordinaryHost.test(headers.host ?? '');
+  return headers.origin === undefined && ordinaryTarget.test(url) && ordinaryHost.test(headers.host ?? '');
 }
 
 function send({ outgoing }: HttpBindings, { status, headers, body }: Answer): void {
