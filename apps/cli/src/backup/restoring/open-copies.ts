@@ -32,6 +32,13 @@ interface Copy {
   readonly intactMarks?: number;
 }
 
+/** A copy whose store is not open yet. */
+interface FetchedCopy extends Pick<Copy, 'member' | 'damage'> {
+  readonly folder: string;
+  /** The files that stay in the target, by name. */
+  readonly remote: Map<string, CachedFile>;
+}
+
 export interface OpenCopiesOptions {
   /** For temporary files. */
   readonly folder: string;
@@ -74,21 +81,21 @@ export class OpenCopies {
     const memoryBudget = memoryForEach(document.members.length);
     try {
       opened.#later = log && (await openStorage(join(folder, 'later'), { durability: 'none', memoryBudget }));
-      // A store reads both ends of each of its files, so it waits for a distant bucket many times.
+      const fetched: FetchedCopy[] = [];
       await inParallel([...document.members.entries()], async ([index, member]) => {
-        const own = { ...options, folder: join(folder, member.id), memoryBudget };
-        opened.#copies[index] = await openCopy(target, remote, member, own);
+        fetched[index] = await fetchCopy(target, remote, member, { ...options, folder: join(folder, member.id) });
       });
-      for (const [index, member] of document.members.entries()) {
+      const logDamages: (Fault | undefined)[] = [];
+      for (const member of document.members) {
         if (log === undefined || opened.#later === undefined) break;
-        const copy = opened.#copies[index] as Copy;
         const replay = { ...log, into: opened.#later, folder: join(folder, `log-${member.id}`), ...options };
-        const damage = await damageIn(() => replayLog(target, name, member, replay));
-        if (damage === undefined || copy.store === undefined) continue;
-        await copy.store.close();
-        const intactMarks = damage instanceof IncompleteLog ? damage.intactMarks : 0;
-        opened.#copies[index] = { member: member.name, store: undefined, damage, intactMarks };
+        logDamages.push(await damageIn(() => replayLog(target, name, member, replay)));
       }
+      // The stores open last, because their reads may fill half of the free space with whole files. Each store reads both ends of
+      // all its files, so it waits for a distant bucket many times.
+      await inParallel([...fetched.entries()], async ([index, copy]) => {
+        opened.#copies[index] = await openCopy(copy, logDamages[index], memoryBudget);
+      });
       remote.growCache();
       return opened;
     } catch (error) {
@@ -200,15 +207,14 @@ export class OpenCopies {
   }
 }
 
-async function openCopy(
+async function fetchCopy(
   target: Target,
   remoteFiles: RemoteFiles,
   member: BackedUpMember,
-  { folder, stopped, keys, memoryBudget }: OpenCopiesOptions & { readonly memoryBudget: number },
-): Promise<Copy> {
+  { folder, stopped, keys }: OpenCopiesOptions,
+): Promise<FetchedCopy> {
   await mkdir(folder);
   const remote = new Map<string, CachedFile>();
-  let store: StorageEngine | undefined;
   const damage = await damageIn(async () => {
     await inParallel(Object.entries(member.files), async ([name, stored]) => {
       stopped.throwIfAborted();
@@ -226,12 +232,28 @@ async function openCopy(
       }
       await keys?.decrypt(join(folder, name), stopped);
     });
+  });
+  return { member: member.name, folder, remote, damage };
+}
+
+/** A copy whose log is damaged gets no store, because it lacks later writes. */
+async function openCopy(
+  { member, folder, remote, damage: ofFiles }: FetchedCopy,
+  ofLog: Fault | undefined,
+  memoryBudget: number,
+): Promise<Copy> {
+  if (ofFiles !== undefined) return { member, store: undefined, damage: ofFiles };
+  let store: StorageEngine | undefined;
+  const damage = await damageIn(async () => {
     store =
       remote.size === 0
         ? await openStorage(folder, { readOnly: true, memoryBudget })
         : await openRemoteStore(folder, remote, memoryBudget);
   });
-  return { member: member.name, store, damage };
+  if (store === undefined || ofLog === undefined) return { member, store, damage };
+  await store.close();
+  const intactMarks = ofLog instanceof IncompleteLog ? ofLog.intactMarks : 0;
+  return { member, store: undefined, damage: ofLog, intactMarks };
 }
 
 /** Returns the damage that `read` finds, and rethrows other errors. */

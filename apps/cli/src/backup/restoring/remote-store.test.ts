@@ -100,6 +100,15 @@ describe.each([
   });
 });
 
+it('kv restore fetches the files that it must store before it reads any file that it may cache', async () => {
+  const bucket = await MemoryBucket.start();
+  const from = await backUp('s3://backups', false);
+  const areCached: boolean[] = [];
+  bucket.before = (_, key) => void (key.startsWith('files/') && areCached.push(/\.(run|values)-/.test(key)));
+  await restore([...from, 'settings', '--dry-run']);
+  expect(areCached.lastIndexOf(false) + 1).toBe(areCached.indexOf(true));
+});
+
 describe('a bucket that throttles', () => {
   /** Returns the bucket, and the arguments that restore its backup. The command waits out no failure. */
   async function begin(): Promise<[MemoryBucket, string[]]> {
