@@ -44,13 +44,14 @@ export function restorePrefix(
   const end = keyAfterPrefix(prefix);
   const within = { gte: prefix, ...(end && { lt: end }) };
   return withCopies(target, options, async (copies) => {
+    // The estimate comes before `copiesOf`, because blocks that are read after that call get no read-ahead again.
+    const awaitRoom = await checkDiskSpace(copies, within, options);
     const { partitions, created } = backup.document;
     // The reader keeps the values that have expired since the restored moment, so that they can be counted.
     const nowMs = backup.log?.until.getTime() ?? Date.parse(created);
     const stored = { ...copies.copiesOf(keyspace, acceptsLoss), keyspace, partitions, nowMs };
     const reader = await openBucketReader({ ...stored, codec: new ZstdCodec() });
     if (keyspace.mode === 'strong' && (await hasCatalog(reader))) throw databaseRefused(keyspace.name);
-    const awaitRoom = await checkDiskSpace(copies, within, options);
     const progress = new RestoreProgress(1, 0, show);
     const onProgress = (keys: number, fraction: number): void => progress.update(counted(keys, 'key'), fraction);
     const result = await writePrefix({ reader, within, stopped, awaitRoom, acceptsLoss, onProgress }, to);
