@@ -9,7 +9,9 @@ export async function hasValues(client: KvClient, name: string): Promise<boolean
   if (keyspace === undefined) return false;
   // A strong keyspace accepts no level.
   const level = keyspace.mode === 'strong' ? undefined : 'quorum';
-  for await (const _ of client.keyspace(name).scan({ limit: 1, values: false, level, timeoutMs })) return true;
+  // An ordered scan asks each node once. Any other scan of an empty keyspace asks for dozens of single partitions first.
+  const first = { order: 'ascending', limit: 1, values: false, level, timeoutMs } as const;
+  for await (const _ of client.keyspace(name).scan(first)) return true;
   return false;
 }
 
