@@ -73,9 +73,8 @@ export class HotKeys {
 
   /** Returns the key or hash tag with the most requests in this partition. `share` is its fraction of all requests. */
   hotSpotIn(partition: number): HotSpot | undefined {
-    const all = this.#sums();
     const tags = new Map<number, { readonly first: Drawn; requests: number }>();
-    for (const drawn of all.filter((each) => each.partition === partition).sort((a, b) => b.requests - a.requests)) {
+    for (const drawn of this.#sums(partition).sort((a, b) => b.requests - a.requests)) {
       const identity = identityOfKey({ keyspaceId: drawn.keyspaceId, hash: crc32(hashTag(drawn.key)) });
       const tag = tags.get(identity) ?? { first: drawn, requests: 0 };
       tag.requests += drawn.requests;
@@ -84,15 +83,18 @@ export class HotKeys {
     const [hottest] = [...tags.values()].sort((a, b) => b.requests - a.requests);
     if (hottest === undefined) return undefined;
     const { keyspaceId, key, requests } = hottest.first;
-    const share = hottest.requests / all.reduce((sum, each) => sum + each.requests, 0);
+    let all = 0;
+    for (const second of [...this.#earlier, this.#current]) for (const drawn of second.values()) all += drawn.requests;
+    const share = hottest.requests / all;
     return { keyspaceId, partition, key, isTag: 2 * requests <= hottest.requests, share };
   }
 
-  /** One entry for each key, over all seconds. */
-  #sums(): Drawn[] {
+  /** One entry for each key, over all seconds. @param partition default: all partitions */
+  #sums(partition?: number): Drawn[] {
     const sums = new Map<number, Drawn>();
     for (const second of [...this.#earlier, this.#current]) {
       for (const [identity, drawn] of second) {
+        if (partition !== undefined && drawn.partition !== partition) continue;
         const sum = sums.get(identity);
         if (sum === undefined) {
           sums.set(identity, { ...drawn });
