@@ -146,10 +146,18 @@ export class SimulatedNode {
     return this.#node?.ready === true ? this.#node.scrubs.progress().healing.files : 0;
   }
 
-  /** Deletes a key that no record has. Resolves once the storage has acknowledged that, and never if it fails. */
+  /**
+   * Puts and deletes a key that no record has. A deletion alone would pass on a full disk. Resolves once the storage has acknowledged
+   * the batch, and never if it fails.
+   */
   writeProbe(): Promise<void> {
+    const key = Uint8Array.of(0xff);
     return new Promise((done) => {
-      this.#engine?.batch([{ type: 'delete', key: Uint8Array.of(0xff) }]).then(done, () => undefined);
+      const written = this.#engine?.batch([
+        { type: 'put', key, value: key },
+        { type: 'delete', key },
+      ]);
+      written?.then(done, () => undefined);
     });
   }
 

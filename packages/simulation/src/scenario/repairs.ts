@@ -25,10 +25,13 @@ export class Repairs {
   /** Other checks would miss a node that takes no writes, because the other owners answer for it. */
   async awaitWrites(): Promise<void> {
     const waiting = new Set([...this.#cluster.nodes.values()].filter(({ ready }) => ready));
-    for (const node of waiting) void node.writeProbe().then(() => waiting.delete(node));
     // A node that stops meanwhile, such as one that has left, never answers.
     const stuck = (): SimulatedNode | undefined => [...waiting].find(({ ready }) => ready);
-    await this.#world.run(limits.takesWrites, () => stuck() === undefined);
+    // A storage refuses puts until it has noticed that its disk has room again.
+    for (let second = 0; second < limits.takesWrites / 1000 && stuck() !== undefined; second += 1) {
+      for (const node of waiting) void node.writeProbe().then(() => waiting.delete(node));
+      await this.#world.run(1000, () => stuck() === undefined);
+    }
     const name = stuck()?.machine.name;
     if (name !== undefined) this.#violated('takes-writes', `${name} takes no writes though the faults have ended`);
   }
