@@ -38,7 +38,7 @@ export class Glob {
   /** @throws ReplyError if the pattern is too long */
   constructor(pattern: string) {
     if (pattern.length > maxLength) {
-      throw new ReplyError(`a pattern must not exceed ${maxLength} bytes, got ${pattern.length}`);
+      throw new ReplyError(`a pattern has at most ${maxLength} bytes, got ${pattern.length}`);
     }
     this.#words = (pattern.length + 31) >> 5;
     this.#accepting = new Int32Array(256 * this.#words);
