@@ -15,7 +15,7 @@ export interface WorkloadOptions {
   readonly keys: number;
   /** Keys of the strong keyspace among them: fewer, so that conditions meet other writes. */
   readonly strongKeys: number;
-  /** After so many operations others take their place: checking a key costs the square of what happened to it. */
+  /** A key is replaced after this many operations, because the check is quadratic in a key's history. */
   readonly operationsPerKey: number;
   /** Longest pause of a worker between two operations, in milliseconds. */
   readonly thinkMs: number;

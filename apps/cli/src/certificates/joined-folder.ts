@@ -84,7 +84,7 @@ export function writeJoinedFolder(name: string, invitation: Invitation): JoinedF
   const ignored = { path: file('security/.gitignore'), kind: gitIgnore, text: ignoreEverything };
   const options = { path: file('node.yaml'), kind: configurationKind, text: stringify(configuration) };
   const settings = [topologyFile, ...[ignored, options].filter((each) => !isKnown || !existsSync(each.path))];
-  // Neither a key nor a certificate of another authority says whose it is, but the files that are written before them do.
+  // Existing credentials count as ours if topology.json or node.yaml is ours, because we write those files first.
   const isOurs = hasOwnCertificate || isOfKind(topologyFile) || isOfKind(options);
   const credentials = isRenewed || !isKnown ? credentialFiles(file('security'), chosen, isOurs) : [];
   checkKinds([...settings, ...credentials], inUse);

@@ -67,7 +67,7 @@ describe('a sloppy read', () => {
     });
   });
 
-  it('waits for repairs if enough owners are up to hold the result', () => {
+  it('waits for repairs if enough owners are available to store the result', () => {
     const { operation } = started({ down: ['c'], needed: 3 });
     operation.receive('a', full(v1), 101);
     operation.receive('b', { version: v1 }, 102);

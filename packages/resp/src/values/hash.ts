@@ -12,7 +12,7 @@ import { HashFields } from './hash-fields.ts';
 
 export const hashContentType = 'application/vnd.kv.hash+json';
 
-/** HashFields and values in their stored form. An undefined value removes the field. */
+/** Fields and values in their stored form. An undefined value removes the field. */
 type Edits = ReadonlyMap<string, string | undefined>;
 
 /** How an entry came about whose value is not built yet. */

@@ -35,7 +35,7 @@ describe('many calls at once', () => {
     expect(cluster.time.now - startedAt).toBeGreaterThan(8000);
   });
 
-  it('do not count the time in which the program blocks before sending towards their default timeout', async () => {
+  it('do not reach their default timeout because the program blocked before they were sent', async () => {
     for (const node of cluster.nodes) node.worksForMs = 3000;
     const call = values.set('a', 1);
     await Promise.resolve();

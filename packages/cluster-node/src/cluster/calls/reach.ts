@@ -16,7 +16,7 @@ interface ReachParts extends Uses<'clock' | 'options' | 'self'> {
   readonly stateOf: StateOf;
 }
 
-/** Longer: requests avoid a member for longer after its link is mended. */
+/** The interval of pings to an unreachable node. A higher value delays noticing that the node is back. */
 const pingEveryMs = 250;
 
 export class Reach {

@@ -13,7 +13,7 @@ export interface RequirementParts {
   readonly topology: () => PlacedTopology;
 }
 
-/** The voters need far less, but the change then waits this long for a silent member. The request needs time too. */
+/** The timeout of the topology change. An unresponsive node uses all of it, so it must stay well below the timeout of the request. */
 const agreeMs = 2000;
 const bothFeatures = features.intents | features.release4;
 

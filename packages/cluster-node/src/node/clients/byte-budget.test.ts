@@ -59,7 +59,7 @@ describe('a budget of bytes', () => {
     expect(budget.held).toBe(57);
   });
 
-  it('holds what it must beyond its bound, and nothing for a share that is back', () => {
+  it('force() may exceed the limit, and does nothing after giveBack()', () => {
     const budget = new ByteBudget({ total: 100, perClient: 100 });
     const share = budget.client().take(50);
     share?.force(500);

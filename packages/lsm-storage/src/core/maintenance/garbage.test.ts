@@ -125,7 +125,7 @@ describe('overwritten values', () => {
     await engine.close();
   });
 
-  it('take at most as much space as the live data, and at most 0.6 of it on average', async () => {
+  it('never take more space than the live data, and on average at most 60 % of its size', async () => {
     const shares: number[] = [];
     let measure = (): void => undefined;
     const { engine, write, isWhole } = await loaded({ onCompaction: () => measure() });

@@ -77,7 +77,7 @@ export function addHistoryRoute(app: Hono<{ Bindings: HttpBindings }>, { member 
       const { parameters } = readParameters(context.env.incoming, ['span', 'member']);
       const [span, name] = [parameters.get('span') ?? '1h', parameters.get('member')];
       if (span !== '5m' && span !== '1h')
-        throw new Problem('INVALID_PARAMETER', `span is 5m or 1h, got ${quote(span)}`);
+        throw new Problem('INVALID_PARAMETER', `span must be 5m or 1h, got ${quote(span)}`);
       const { history, topology } = member();
       const members = topology.state.members.filter((each) => name === undefined || each.name === name);
       if (members.length === 0) throw new Problem('UNKNOWN_MEMBER', `there is no node named ${quote(name ?? '')}`);
