@@ -13,4 +13,5 @@ export { keyForm, kindOf, readKeyForm, readValueForm, valueForm } from '../front
 export { decodeText } from '../fronts/http/request/request-target.ts';
 export { withoutEcho } from '../system/signals.ts';
 export { asError } from '../system/systemd.ts';
+export { tuneGarbageCollector } from '../system/tune-garbage-collector.ts';
 export { leaveDeletedDirectory } from '../system/deleted-directory.ts';

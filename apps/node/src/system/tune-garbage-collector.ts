@@ -1,4 +1,4 @@
-/** Makes V8's garbage collector cheaper for the work of a node. */
+/** Makes V8's garbage collector cheaper for a process with a small heap and many buffers, such as a node. */
 import { availableParallelism } from 'node:os';
 import { setFlagsFromString } from 'node:v8';
 

@@ -2,6 +2,7 @@
 import type { KvClient } from '@kv/client-sdk';
 import { openBucketReader } from '@kv/cluster-node/internal';
 import { ZstdCodec } from '@kv/lsm-storage';
+import { tuneGarbageCollector } from '@kv/node/system';
 import type { Endpoint } from '../../admin/endpoint.ts';
 import { CommandError } from '../../terminal/command-error.ts';
 import type { Progress } from '../../terminal/progress.ts';
@@ -88,6 +89,7 @@ export async function withCopies<Result>(
   try {
     show({ text: `fetching backup ${backup.name}` });
     copies = await OpenCopies.open(target, backup, { folder: temporary.path, stopped, keys });
+    tuneGarbageCollector();
     return await work(copies);
   } finally {
     await copies?.close();
