@@ -23,15 +23,20 @@ export function dialingAgent(isEncrypted: boolean, options: http.AgentOptions = 
     const end = (result: Socket | Error): void => {
       destroyed?.removeEventListener('abort', abort);
       if (!(result instanceof Socket)) return done?.(result, undefined as never);
-      let socket = result;
+      if (!isEncrypted) return done?.(null, result);
+      // Node drops a socket that has unread bytes when a request takes it, in the next tick. So the handshake must not start before
+      // then, and TLS starts it when a connecting socket reports `connect`.
+      let socket: Socket;
       try {
+        Object.assign(result, { connecting: true });
         // Move the timeout to the TLS socket. The underlying TCP socket reports no activity, so it would time out while in use.
-        if (isEncrypted) socket = connect({ ...target, socket: result.setTimeout(0) }).setTimeout(timeout);
+        socket = connect({ ...target, socket: result.setTimeout(0) }).setTimeout(timeout);
       } catch (error) {
         result.destroy();
         return done?.(error as Error, undefined as never);
       }
       done?.(null, socket);
+      process.nextTick(() => Object.assign(result, { connecting: false }).emit('connect'));
     };
     const cancel = dial({ ...target, lookup } as DialOptions, end);
     const abort = (): void => {

@@ -1,0 +1,25 @@
+import { once } from 'node:events';
+import { Worker } from 'node:worker_threads';
+import { expect, it, onTestFinished } from 'vitest';
+import { dialingRequest } from './dialing-request.ts';
+import { lookupWith } from './dns-cache.ts';
+
+/** It has a thread of its own, so it answers the first bytes of a connection while the test blocks. */
+const quickServer = `
+  const { parentPort } = require('node:worker_threads');
+  const server = require('node:net').createServer((socket) => socket.once('data', () => socket.write('this is not TLS')));
+  server.listen(0, '127.0.0.1', () => parentPort.postMessage(server.address().port));`;
+
+it('dialingRequest reads the reply to its TLS handshake, also if the process pauses after it has connected', async () => {
+  const server = new Worker(quickServer, { eval: true });
+  onTestFinished(async () => void (await server.terminate()));
+  const [port] = (await once(server, 'message')) as [number];
+  const lookup = lookupWith(async () => [{ address: '127.0.0.1', family: 4 }]);
+  const request = dialingRequest(true, { host: 'kv.test', port, lookup }).end();
+  const onSocket = request.onSocket.bind(request);
+  request.onSocket = (socket) => {
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 100);
+    onSocket(socket);
+  };
+  expect(await once(request, 'error')).toMatchObject([{ message: expect.stringContaining('wrong version number') }]);
+});
