@@ -12,11 +12,6 @@ const isSoak = process.env['KV_SOAK'] !== undefined;
 const isThorough = isSoak || process.env['KV_THOROUGH'] !== undefined;
 /** The mark `isLeftOut` keeps a test out of the count of skipped tests. */
 const leftOut = { skip: true, meta: { isLeftOut: true } };
-/**
- * Tests run much code, but little of it often. With this option V8 optimises later, which saves up to a tenth of their processor time. Newer
- * versions of Node refuse it.
- */
-const lateOptimising = process.versions.node.startsWith('20.') ? ['--interrupt-budget=500000'] : [];
 
 /**
  * Tests import sibling packages from source, except in the mode `built`. A package's README is a test file too. Arrays replace Vite's
@@ -44,7 +39,6 @@ export const base: ViteUserConfig = {
     expect: { poll: { timeout: longestWaitMs } },
     maxWorkers: availableParallelism(),
     isolate: false,
-    execArgv: lateOptimising,
   },
 };
 

@@ -9,7 +9,7 @@ export function explainInstallFailure(log, missing) {
   if (/ENOSPC|No space left/.test(log)) return 'the disk is full: make room, and try again';
   if (withoutHeaders.test(log)) {
     return (
-      'better-sqlite3 or zstd-napi had to be compiled, which needs files from nodejs.org, and these cannot be ' +
+      'zstd-napi had to be compiled, which needs files from nodejs.org, and these cannot be ' +
       'downloaded: check the network and the proxy, then try again'
     );
   }
@@ -34,7 +34,7 @@ function explainCompilation(missing) {
   const verb = missing.length === 1 ? 'is' : 'are';
   const cause = missing.length === 0 ? '' : `, and ${missing.join(', ')} ${verb} missing`;
   return (
-    `better-sqlite3 or zstd-napi had to be compiled and could not be${cause}: install a compiler ` +
+    `zstd-napi had to be compiled and could not be${cause}: install a compiler ` +
     '(Debian and Ubuntu: apt-get install python3 make g++; macOS: xcode-select --install), then try again'
   );
 }

@@ -68,16 +68,6 @@ function currentStamp(at) {
   return stampOf({ lockFile, abi: process.versions.modules, platform: process.platform, arch: process.arch });
 }
 
-/**
- * For node-gyp, where a package has no prebuilt binary. By itself it compiles one file after the other, and spends
- * minutes on optimising SQLite, which a request needs only if it misses the cached index. make expands the flags, so
- * zstd is optimised as usual.
- */
-const quickCompilation = {
-  JOBS: 'max',
-  CFLAGS: '$(if $(findstring node_modules/better-sqlite3/,$(CURDIR)),-O0)',
-};
-
 async function installNow() {
   const logFile = join(root, logName);
   const output = openSync(logFile, 'w');
@@ -85,7 +75,8 @@ async function installNow() {
   try {
     const [command, ...argv] = npmCommand();
     const options = ['ci', '--include=dev', '--no-audit', '--no-fund', '--loglevel=notice', '--foreground-scripts'];
-    const env = { ...quickCompilation, ...process.env };
+    // Otherwise node-gyp compiles one file after the other, where zstd-napi has no prebuilt binary.
+    const env = { JOBS: 'max', ...process.env };
     const code = await runChild(command, [...argv, ...options], { cwd: root, env, output });
     if (code !== 0) {
       const missing = ['python3', 'make', 'c++'].filter((tool) => !isOnPath(tool));

@@ -5,8 +5,8 @@
  */
 
 /**
- * @param {string} version the running Node's, as in `process.versions.node`: `20.19.0`
- * @param {string} range the lowest that is needed, as in package.json's engines: `>=20.19`
+ * @param {string} version the running Node's, as in `process.versions.node`: `26.1.0`
+ * @param {string} range the lowest that is needed, as in package.json's engines: `>=26`
  * @returns {string | undefined} one line that says what is wrong and what to do
  */
 export function describeOldNode(version, range) {

@@ -6,7 +6,7 @@ import { describeResults, readRepeatedRun, sumBothRuns, sumResults } from './res
 
 /** @typedef {'quick' | 'long' | 'all'} Selection which tests a run of `npm test` has */
 
-/** @typedef {Selection | 'newest-node' | 'one-loopback'} Run `.ci/newest-node` brings the results of that run from its copy of the workspace */
+/** @typedef {Selection | 'new-user' | 'one-loopback'} Run `.ci/new-user` brings the results of that run from its copy of the workspace */
 
 /** @param {Run} run */
 const fileOf = (run) => join(scratch, `results-${run}.json`);
@@ -24,7 +24,7 @@ export function reportAllRuns() {
   const read = (/** @type {Run} */ run) => (existsSync(fileOf(run)) ? readJson(fileOf(run)) : undefined);
   const repeated = [
     readRepeatedRun('one loopback address', read('one-loopback')),
-    readRepeatedRun('newest Node', read('newest-node')),
+    readRepeatedRun('new user', read('new-user')),
   ];
   const total = sumResults([sumBothRuns(read('quick'), read('long')), ...repeated], true);
   for (const line of ['', 'all runs together:', ...describeResults(total)]) console.log(line);

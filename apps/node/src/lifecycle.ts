@@ -29,11 +29,8 @@ const reportWithinMs = 500;
 
 type Host = Pick<
   NodeJS.Process,
-  'argv' | 'env' | 'on' | 'send' | 'exit' | 'kill' | 'pid' | 'stdout' | 'stderr' | 'execPath'
-> & {
-  /** Available since Node 22.15. */
-  readonly execve?: ((file: string, args: string[], env: NodeJS.ProcessEnv) => void) | undefined;
-};
+  'argv' | 'env' | 'on' | 'send' | 'exit' | 'kill' | 'pid' | 'stdout' | 'stderr' | 'execPath' | 'execve'
+>;
 
 export function runProcess(host: Host): void {
   const lifecycle = new Lifecycle(host);
@@ -184,14 +181,12 @@ class Lifecycle {
 
   /**
    * Linux drops a SIGKILL that PID 1 sends to itself. But `execve` kills the other threads too, so the node becomes a program that only
-   * exits. Without `execve`, the exit waits for the disk. The ports close first, so that probes fail meanwhile.
+   * exits.
    */
   #exitAsInit(code: number): void {
     const host = this.#host;
     host.stderr.write(`${this.#who}: ends without a clean stop, because ${this.#stall}\n`);
     host.execve?.(host.execPath, [host.execPath, '--eval', `process.exit(${code})`], {});
-    this.#node?.close().catch(() => undefined);
-    host.exit(code);
   }
 
   #report(message: ProcessMessage, done: () => void = () => undefined): void {

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { type Due, DueQueue } from './due-queue.ts';
 
@@ -12,8 +12,8 @@ const steps = fc.array(
 );
 
 describe('a queue of what is due', () => {
-  it('has the earliest first, whatever is added, taken and removed in between', () => {
-    fc.assert(
+  it('has the earliest first, whatever is added, taken and removed in between', async () => {
+    await fc.assert(
       fc.property(steps, (all) => {
         const queue = new DueQueue<Due>();
         const model: Due[] = [];

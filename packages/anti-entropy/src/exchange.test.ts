@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { AntiEntropyError } from './errors.ts';
 import { type Difference, Exchange } from './exchange.ts';
@@ -26,8 +26,8 @@ function filled(
 }
 
 describe('an exchange', () => {
-  it('tells every difference once and nothing else, whatever the depths of the trees and the sizes of pages', () => {
-    fc.assert(
+  it('tells every difference once and nothing else, whatever the depths of the trees and the sizes of pages', async () => {
+    await fc.assert(
       fc.property(entries, entries, depth, depth, options, limits, (ours, theirs, a, b, sizes, looks) => {
         const [left, right] = [filled(a, ours, looks), filled(b, theirs)];
         const { outcome, differences } = runExchange(left, right, sizes);
@@ -46,13 +46,13 @@ describe('an exchange', () => {
     );
   });
 
-  it('finds the same differences if the caller reads its own pages', () => {
-    fc.assert(
+  it('finds the same differences if the caller reads its own pages', async () => {
+    await fc.assert(
       fc.property(entries, entries, depth, options, limits, (ours, theirs, levels, sizes, looks) => {
         const [left, right] = [filled(levels, ours, looks), filled(levels, theirs)];
         const exchange = new Exchange(left.tree, undefined, sizes);
         const found: Difference[] = [];
-        for (let last = exchange.start().at(-1); last?.type === 'request'; ) {
+        for (let last = exchange.start().at(-1); last?.type === 'request';) {
           const { request } = last;
           const sent =
             request.type === 'list' ? exchange.withOwnPage(request, left.list(queryOf(request, left.tree))) : request;
@@ -65,8 +65,8 @@ describe('an exchange', () => {
     );
   });
 
-  it('makes both sides the same when its differences are repaired as they are told', () => {
-    fc.assert(
+  it('makes both sides the same when its differences are repaired as they are told', async () => {
+    await fc.assert(
       fc.property(entries, entries, depth, options, (ours, theirs, levels, sizes) => {
         const [left, right] = [filled(levels, ours), filled(levels, theirs)];
         runExchange(left, right, sizes, repair(left, right));
@@ -76,8 +76,8 @@ describe('an exchange', () => {
     );
   });
 
-  it('ends while both sides are written to, and loses nothing that was there before and after', () => {
-    fc.assert(
+  it('ends while both sides are written to, and loses nothing that was there before and after', async () => {
+    await fc.assert(
       fc.property(entries, entries, fc.array(entry, { maxLength: 40 }), options, (ours, theirs, later, sizes) => {
         const [left, right] = [filled(2, ours), filled(2, theirs)];
         const writes = [...later];
@@ -132,7 +132,7 @@ describe('an exchange', () => {
     const listing = (): Exchange => {
       const exchange = new Exchange(left.tree, left.list, { entriesPerPage: 1 });
       const right = new TestReplica(2);
-      for (let effects = exchange.start(); ; ) {
+      for (let effects = exchange.start(); ;) {
         const request = effects.find((effect) => effect.type === 'request')!.request;
         if (request.type === 'list') return exchange;
         effects = exchange.receive(respond(request, right.tree, right.list));

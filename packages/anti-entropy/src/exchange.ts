@@ -214,7 +214,7 @@ function isAnswerTo(nodes: readonly number[], { differing, levels }: CompareResp
 /** Both lists must be in key order. */
 function differencesOf(ours: readonly Entry[], theirs: readonly Entry[]): Difference[] {
   const differences: Difference[] = [];
-  for (let i = 0, j = 0; i < ours.length || j < theirs.length; ) {
+  for (let i = 0, j = 0; i < ours.length || j < theirs.length;) {
     const [our, their] = [ours[i], theirs[j]];
     const order = our === undefined ? 1 : their === undefined ? -1 : compareKeys(our.key, their.key);
     if (order <= 0) i += 1;

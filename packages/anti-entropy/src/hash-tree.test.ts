@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { digestEntry, hashKey } from './digest.ts';
 import { AntiEntropyError } from './errors.ts';
@@ -23,8 +23,8 @@ function allHashes(tree: HashTree): Uint8Array[] {
 }
 
 describe('a hash tree', () => {
-  it('is the same for the same set, however the set came about', () => {
-    fc.assert(
+  it('is the same for the same set, however the set came about', async () => {
+    await fc.assert(
       fc.property(fc.array(change, { maxLength: 40 }), fc.integer(), (changes, seed) => {
         const grown = apply(new TestReplica(2), changes);
         const built = new TestReplica(2);
@@ -48,8 +48,8 @@ describe('a hash tree', () => {
     expect(allHashes(new HashTree({ levels: 3 }))).toEqual(allHashes(emptied.tree));
   });
 
-  it('has another root for another set', () => {
-    fc.assert(
+  it('has another root for another set', async () => {
+    await fc.assert(
       fc.property(fc.array(change, { maxLength: 20 }), fc.array(change, { maxLength: 20 }), (some, others) => {
         const [a, b] = [apply(new TestReplica(1), some), apply(new TestReplica(1), others)];
         const same = JSON.stringify(a.contents()) === JSON.stringify(b.contents());
@@ -136,8 +136,8 @@ describe('a hash tree', () => {
 describe('the bytes of a tree', () => {
   const bytes = fc.uint8Array({ minLength: 1, maxLength: 8 });
 
-  it('give a tree with the same hashes on all levels', () => {
-    fc.assert(
+  it('give a tree with the same hashes on all levels', async () => {
+    await fc.assert(
       fc.property(fc.integer({ min: 1, max: 3 }), fc.array(fc.tuple(bytes, bytes)), (levels, entries) => {
         const tree = new HashTree({ levels });
         for (const [key, version] of entries) tree.replace(key, undefined, version);

@@ -1,13 +1,13 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { nodesOf, TreeNodes } from './tree-nodes.ts';
 
 const lane = fc.constantFrom(0, 1, -1, 0x12345678);
 const toggles = fc.array(fc.tuple(fc.nat(255), lane, lane), { maxLength: 200, size: 'max' });
 
-it('each node is the exclusive or of the hashes below it, whether few or many leaves are in use', () => {
+it('each node is the exclusive or of the hashes below it, whether few or many leaves are in use', async () => {
   const sizes = new Set<number>();
-  fc.assert(
+  await fc.assert(
     fc.property(toggles, (made) => {
       const nodes = new TreeNodes(2);
       for (const [leaf, high, low] of made) nodes.toggle(leaf, high, low);

@@ -109,7 +109,7 @@ export class TreeNodes {
   #seek(leaf: number): number {
     const rows = this.#rows;
     let below = 0;
-    for (let above = this.#used / rowLength; below < above; ) {
+    for (let above = this.#used / rowLength; below < above;) {
       const middle = (below + above) >>> 1;
       if ((rows[middle * rowLength] as number) < leaf) below = middle + 1;
       else above = middle;

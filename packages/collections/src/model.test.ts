@@ -3,7 +3,7 @@
  * indexes are filled in the background. Every answer must be that of a plain Map.
  */
 import { KvError } from '@kv/client-sdk';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { z } from 'zod';
 import { collection, counters, type Database, queue, type Transaction } from './index.ts';
@@ -143,7 +143,7 @@ async function compareWithMap(seed: number): Promise<void> {
   let newest = 0;
   const jobs: string[] = [];
   const records = () => [...model.users].map(([id, user]) => ({ id, ...user })).sort((a, b) => (a.id < b.id ? -1 : 1));
-  const steps = fc.sample(step, { seed, numRuns: 50, unbiased: true });
+  const steps = await fc.sample(fc.noBias(step), { seed, numRuns: 50 });
 
   for (const [number, { upgrades, crash, writes, query, at }] of steps.entries()) {
     const program = programs[at]!;

@@ -13,7 +13,7 @@ export async function erase(cluster: EmbeddedCluster): Promise<void> {
   let request: { readonly member: unknown; readonly id: number } | undefined;
   // The checkpoint of a running backup would hold the pass back.
   await cluster.settled();
-  for (let unhinderedAt = clock.monotonicMs(); ; ) {
+  for (let unhinderedAt = clock.monotonicMs(); ;) {
     if (cluster.isClosed) throw new EmbeddedError('CLOSED', 'the store was closed before the erasure was complete');
     const stopped = cluster.members.filter(({ id }) => !cluster.isRunning(id));
     const obstacles = stopped.map(({ name }) => `${name} is stopped: start it`);

@@ -41,7 +41,7 @@ function sharingHost(path: string): typeof FolderHost | undefined {
   try {
     return nodeModule.createRequire(path)(path) as typeof FolderHost;
   } catch {
-    // Jest and Node 22.11 cannot require an ES module. The host in CommonJS reports any other cause.
+    // Jest cannot require an ES module. The host in CommonJS reports any other cause.
     return undefined;
   }
 }

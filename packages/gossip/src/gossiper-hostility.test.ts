@@ -1,5 +1,5 @@
 /** Tests that messages and memory stay bounded, and that no message can harm its receiver. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { GossiperOptions } from './api/gossiper-options.ts';
 import { Gossiper } from './gossiper.ts';
@@ -172,10 +172,10 @@ describe('Gossiper.receive with hostile input', () => {
     return a;
   }
 
-  it('never throws, and changes nothing when it refuses a message', { tags: 'thorough' }, () => {
+  it('never throws, and changes nothing when it refuses a message', { tags: 'thorough' }, async () => {
     const types = fc.constantFrom('gossip-syn', 'gossip-ack', 'gossip-ack2');
     let refusals = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(types, fc.constantFrom(...fieldPaths), hostileValue, (type, path, value) => {
         const a = victim();
         const before = a.members();
@@ -198,10 +198,10 @@ describe('Gossiper.receive with hostile input', () => {
     expect(a.receive('b', message, 20)).toMatchObject([{ type: 'member-joined', member: { id: 'new' } }]);
   });
 
-  it('refuses a value that is not a message as malformed', () => {
+  it('refuses a value that is not a message as malformed', async () => {
     const a = victim();
     const before = a.members();
-    fc.assert(
+    await fc.assert(
       fc.property(hostileValue, (value) => {
         expect(a.receive('b', value as GossipMessage, 20)).toMatchObject([{ type: 'refused', reason: 'malformed' }]);
       }),

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { GossipEffect } from './api/gossip-effect.ts';
 import type { GossiperOptions } from './api/gossiper-options.ts';
@@ -111,7 +111,7 @@ describe('an exchange', () => {
     expect(newGossiper('a').receive('stranger', syn, 0)).toMatchObject([{ to: 'stranger', address: null }]);
   });
 
-  it('produces the same table however the states are reordered or repeated', () => {
+  it('produces the same table however the states are reordered or repeated', async () => {
     const anyState = fc.record({
       id: fc.constantFrom('b', 'c'),
       generation: fc.integer({ min: 1, max: 3 }),
@@ -124,7 +124,7 @@ describe('an exchange', () => {
       .chain((states) =>
         fc.tuple(fc.constant(states), fc.shuffledSubarray([...states, ...states], { minLength: 2 * states.length })),
       );
-    fc.assert(
+    await fc.assert(
       fc.property(tables, ([states, shuffled]) => {
         const [one, other] = [newGossiper('a'), newGossiper('a')];
         for (const state of states) one.receive('x', tell(state), 0);

@@ -1,5 +1,5 @@
 // @module-tag thorough
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { allocate, allocateInSteps } from './allocate.ts';
 import { primaryQuotas, sharesForAll } from './allocation/primary-quotas.ts';
@@ -17,9 +17,9 @@ const twenty: fc.Arbitrary<Step[]> = fc.array(fc.record({ join: fc.boolean(), wh
 });
 
 describe('allocate() without a previous ring', () => {
-  it('gives each server the floor or ceiling of its share of partitions, and copies within max(5 %, 2) of the ideal', () => {
+  it('gives each server the floor or ceiling of its share of partitions, and copies within max(5 %, 2) of the ideal', async () => {
     const partitions = fc.constantFrom(64, 128, 256, 256, 256, 512, 1024);
-    fc.assert(
+    await fc.assert(
       fc.property(arbitraryServers({ maxServers: 50 }), partitions, copiesCount, (servers, q, copies) => {
         const balance = balanceOf(allocate({ servers, partitions: q, copies }), copies);
         expect(balance.offQuota).toEqual([]);
@@ -29,8 +29,8 @@ describe('allocate() without a previous ring', () => {
     );
   });
 
-  it('returns the same ring for the same servers in any order', () => {
-    fc.assert(
+  it('returns the same ring for the same servers in any order', async () => {
+    await fc.assert(
       fc.property(arbitraryServers({ maxServers: 20 }), copiesCount, (servers, copies) => {
         const reversed = [...servers].reverse();
         expect(allocate({ servers: reversed, copies }).owners()).toEqual(allocate({ servers, copies }).owners());
@@ -80,8 +80,8 @@ describe('allocate() without a previous ring', () => {
 });
 
 describe('allocate() with a previous ring', () => {
-  it('keeps the ring balanced over 20 joins and leaves, with even or uneven racks', () => {
-    fc.assert(
+  it('keeps the ring balanced over 20 joins and leaves, with even or uneven racks', async () => {
+    await fc.assert(
       fc.property(
         arbitraryServers({ minServers: 20, maxServers: 20 }),
         fc.integer({ min: 1, max: 9 }),
@@ -99,8 +99,8 @@ describe('allocate() with a previous ring', () => {
     );
   });
 
-  it('moves at most max(1.05 × ideal, ideal + N) copies, and sends 95 % of the moves of a join to the new server', () => {
-    fc.assert(
+  it('moves at most max(1.05 × ideal, ideal + N) copies, and sends 95 % of the moves of a join to the new server', async () => {
+    await fc.assert(
       fc.property(
         arbitraryServers({ minServers: 20, maxServers: 20, maxRacks: 0 }),
         fc.integer({ min: 3, max: 9 }),
@@ -170,12 +170,12 @@ describe('allocate() with a previous ring', () => {
     expect(moved).toBeLessThanOrEqual(1.1 * ideal);
   });
 
-  it('gives no server a second partition while another server has no partition, whatever the weights', () => {
+  it('gives no server a second partition while another server has no partition, whatever the weights', async () => {
     const weighed = (weights: number[]) => numbered(weights.length, (i) => ({ weight: weights[i]! }));
     const previous = allocate({ servers: numbered(3) });
     expect(new Set(allocate({ servers: weighed([1000, 1, 1]), previous }).owners()).size).toBe(3);
     const weights = fc.array(fc.constantFrom(0.01, 1, 3, 1000), { minLength: 3, maxLength: 12 });
-    fc.assert(
+    await fc.assert(
       fc.property(weights, fc.constantFrom(8, 64), (drawn, partitions) => {
         const shares = sharesForAll(weighed(drawn), partitions);
         const { quota } = primaryQuotas(shares, partitions, new Int32Array(drawn.length));

@@ -32,7 +32,7 @@ export interface AllocateOptions {
 const firstWeights = { quotaWeight: 1, movementWeight: 1 };
 
 export function allocate(options: AllocateOptions): Ring {
-  for (const steps = allocateInSteps(options); ; ) {
+  for (const steps = allocateInSteps(options); ;) {
     const step = steps.next();
     if (step.done === true) return step.value;
   }

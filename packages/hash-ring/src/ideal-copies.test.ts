@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { idealCopies } from './ideal-copies.ts';
 import { arbitraryServers, numbered } from './testing/server-arbitraries.test.ts';
@@ -48,8 +48,8 @@ describe('idealCopies()', () => {
     expect(values(idealCopies(servers, 64, { west: 1 }))).toEqual([32, 32, 0, 0, 0]);
   });
 
-  it('returns ideals that add up to all copies, and grow with the weight within a rack', () => {
-    fc.assert(
+  it('returns ideals that add up to all copies, and grow with the weight within a rack', async () => {
+    await fc.assert(
       fc.property(arbitraryServers({ maxServers: 30 }), fc.integer({ min: 1, max: 5 }), (servers, copies) => {
         const ideals = idealCopies(servers, 256, copies);
         const sum = [...ideals.values()].reduce((total, each) => total + each, 0);

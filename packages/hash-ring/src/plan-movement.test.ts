@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { planMovement } from './plan-movement.ts';
 import type { Copies } from './ring/copies.ts';
@@ -10,8 +10,8 @@ import { numbered } from './testing/server-arbitraries.test.ts';
 const tables = fc.array(fc.nat(5), { minLength: 16, maxLength: 16 });
 
 describe('planMovement()', () => {
-  it('returns moves that give a copy to every holder of the new ring', () => {
-    fc.assert(
+  it('returns moves that give a copy to every holder of the new ring', async () => {
+    await fc.assert(
       fc.property(tables, tables, fc.integer({ min: 1, max: 4 }), (before, after, copies) => {
         const [from, to] = [ringOf(numbered(6), before), ringOf(numbered(6), after)];
         const plan = planMovement(from, to, copies);
@@ -35,8 +35,8 @@ describe('planMovement()', () => {
     );
   });
 
-  it('counts the incoming and outgoing copies of each server', () => {
-    fc.assert(
+  it('counts the incoming and outgoing copies of each server', async () => {
+    await fc.assert(
       fc.property(tables, tables, (before, after) => {
         const [from, to] = [ringOf(numbered(6), before), ringOf(numbered(6), after)];
         const plan = planMovement(from, to, 3);

@@ -57,7 +57,7 @@ export async function runRacks(
   /** @returns the racks of the nodes */
   const reach = async (size: number): Promise<string> => {
     let status: Status | undefined;
-    for (const deadline = performance.now() + stepTimeoutMs; performance.now() < deadline; ) {
+    for (const deadline = performance.now() + stepTimeoutMs; performance.now() < deadline;) {
       await delay(1000, undefined, { signal });
       status = await ask<Status>('/v1/cluster/status');
       const { members = [] } = status ?? {};

@@ -113,7 +113,7 @@ async function areEqual(addresses: readonly string[]): Promise<boolean> {
 
 async function versionsAt(address: string): Promise<string> {
   const versions: string[] = [];
-  for (let cursor: string | undefined = ''; cursor !== undefined; ) {
+  for (let cursor: string | undefined = ''; cursor !== undefined;) {
     const more = cursor === '' ? '' : `&cursor=${cursor}`;
     const answer = await fetch(`http://${address}/v1/keyspaces/both/keys?limit=1000&values=false&r=1${more}`);
     if (!answer.ok) throw new Error(`${address} answers ${answer.status}`);

@@ -11,7 +11,7 @@ async function run({ kinds, ...options }: MachineJob): Promise<void> {
   const faults = allFaults.filter(({ kind }) => kinds.includes(kind));
   const report = await runFaults({ ...options, faults, log: (line) => tell({ line }) });
   tell({ report });
-  process.removeAllListeners('disconnect').disconnect();
+  process.removeAllListeners('disconnect').disconnect?.();
 }
 
 function tell(message: MachineMessage): void {

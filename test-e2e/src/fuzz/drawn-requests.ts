@@ -2,7 +2,7 @@
  * Requests drawn from the description of an API: as they should be, and wrong in one of the ways in which requests are
  * wrong. What depends on the run (known values, the run's own keys) is filled in when a request is sent.
  */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { type ApiDocument, type Content, type Operation, type Parameter } from './api-document.ts';
 import type { Sent } from './exchange.ts';
 import { type DrawnText, drawnTexts, type KnownValues } from './known-values.ts';

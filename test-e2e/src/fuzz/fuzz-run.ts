@@ -2,7 +2,7 @@
  * Sequences of requests, drawn from what a node says of its own API, against a cluster: every answer is one that the
  * description allows, what was put is there, no process dies, and none grows.
  */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { ApiDocument, type Operation } from './api-document.ts';
 import { Conformance } from './conformance.ts';
 import { type DrawnRequest, drawnSequences, spell, type Wrong } from './drawn-requests.ts';
@@ -107,15 +107,17 @@ class Fuzz {
 
   async #runLane(seed: number): Promise<void> {
     const sequences = drawnSequences(this.#document, longestSequence);
-    const property = fc.asyncProperty(sequences, (sequence) => this.#runSequence(sequence));
+    const property = fc.property(sequences, (sequence) => this.#runSequence(sequence));
     for (let round = 0; this.#requests < this.#options.requests && this.#failures.length === 0; round += 1) {
-      const result = await fc.check(property, {
+      const parameters = {
         seed: seed + round * lanes,
         numRuns: 10,
         endOnFailure: this.#options.shortens === false,
-        interruptAfterTimeLimit: 60_000,
+        plugins: [fc.interruptAfterTimeLimit(60_000)],
+      };
+      await fc.assert(property, parameters).catch((error: Error) => {
+        this.#failures.push(describeFailure(error.cause ?? error));
       });
-      if (result.failed) this.#failures.push(describeFailure(result.errorInstance));
       this.#options.log?.(`${this.#requests} requests`);
     }
   }

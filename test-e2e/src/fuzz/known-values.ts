@@ -3,7 +3,7 @@
  * answers hold are learnt by the name of the parameter that takes them: a `cursor` in an answer is a `cursor` to ask with,
  * a `name` in a list of `keyspaces` is a `keyspace`.
  */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 
 const mostPerName = 20;
 

@@ -1,5 +1,5 @@
 import { Ajv2020 } from 'ajv/dist/2020.js';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { ApiDocument, type Schema } from './api-document.ts';
 import { refusedTextsOf, valuesOf } from './schema-values.ts';
@@ -32,10 +32,10 @@ it.each<[string, Schema]>([
   ['an array of some', { type: 'array', minItems: 1, maxItems: 3, items: { $ref: '#/components/schemas/Named' } }],
   ['a nullable one', { type: ['null', 'string'] }],
   ['anything', {}],
-])('values of %s fit its schema', { tags: 'thorough' }, (_what, schema) => {
+])('values of %s fit its schema', { tags: 'thorough' }, async (_what, schema) => {
   const pointed = JSON.parse(JSON.stringify(schema).replaceAll('"#/', '"here#/')) as object;
   const validate = ajv.compile(pointed);
-  fc.assert(
+  await fc.assert(
     fc.property(valuesOf(document, schema), (value) => {
       expect(validate(value), JSON.stringify(validate.errors)).toBe(true);
     }),
@@ -47,8 +47,8 @@ it.each<[Schema, RegExp]>([
   [{ enum: ['one', 'two'] }, /^(one|two)$/],
   [{ type: 'boolean' }, /^(true|false)$/],
   [{ type: 'string', pattern: '^[0-9]+s?$' }, /^[0-9]+s?$/],
-])('refused texts are no value of %j', (schema, values) => {
-  fc.assert(
+])('refused texts are no value of %j', async (schema, values) => {
+  await fc.assert(
     fc.property(refusedTextsOf(document, schema)!, (text) => {
       expect(text).not.toMatch(values);
     }),

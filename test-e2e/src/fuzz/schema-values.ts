@@ -1,5 +1,5 @@
 /** Arbitrary values of a schema, and texts that no value of it is written as. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { ApiDocument, Schema } from './api-document.ts';
 
 const deepest = 4;

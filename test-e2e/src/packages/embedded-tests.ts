@@ -3,7 +3,7 @@
 /** CommonJS for Jest. The values fill a memtable, so the store in the folder needs its worker threads. */
 export const embeddedJestTest = `
 const { mkdtempSync } = require('node:fs');
-const { KvClient, KvError } = require('@kv/client-sdk');
+const { connect, KvClient, KvError } = require('@kv/client-sdk');
 const { openKv } = require('@kv/embedded');
 
 afterEach(() => jest.useRealTimers());
@@ -22,6 +22,16 @@ test.each([{}, { nodes: 3 }, { data: mkdtempSync('store-'), memoryBudget: 16 }])
   jest.advanceTimersByTime(7_200_000);
   expect(await keyspace.get('session')).toBeUndefined();
   await expect(keyspace.get('')).rejects.toThrow(KvError);
+  await kv.close();
+}, 60_000);
+
+test('serve', async () => {
+  const kv = await openKv({ data: mkdtempSync('store-') });
+  const { url } = await kv.serve({ port: 0 });
+  await kv.keyspace().set('key', 1);
+  const client = await connect(url);
+  expect(await client.keyspace('default').get('key')).toBe(1);
+  await client.close();
   await kv.close();
 }, 60_000);
 `;

@@ -3,7 +3,6 @@ import { execFile } from 'node:child_process';
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { workspace } from '../bundled-command.ts';
 
 /**
  * @param connection of a running cluster, which stands for that of `npm start`
@@ -20,9 +19,8 @@ export async function runFirstExample(
   const file = `example.m${language}`;
   const program = code.replace(/'kv:\/\/[^']*'/g, `'${connection}'`).replaceAll("'/tmp/", "'./");
   await writeFile(join(project, file), program);
-  const loader = language === 'ts' ? ['--import', join(workspace, 'node_modules/tsx/dist/loader.mjs')] : [];
   const options = { cwd: project, env: { TMPDIR: project } };
-  const { stdout } = await promisify(execFile)(process.execPath, [...loader, file], options);
+  const { stdout } = await promisify(execFile)(process.execPath, [file], options);
   return {
     printed: stdout.split('\n').slice(0, -1),
     announced: [...code.matchAll(/\/\/ → (.*)$/gm)].map(([, text = '']) => text.trim()),

@@ -5,8 +5,8 @@ import { createRequire } from 'node:module';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 
-/** The last version for Node 20. Tests install it: in the lock file, its 300 packages would delay every first start. */
-export const verdaccio = 'verdaccio@6.8.0';
+/** Tests install it: in the lock file, its 300 packages would delay every first start. */
+export const verdaccio = 'verdaccio@6.10.4';
 
 export interface LocalRegistry extends AsyncDisposable {
   readonly url: string;

@@ -274,7 +274,7 @@ describe('the libraries that npm installs from the registry', () => {
   let home: string;
 
   beforeAll(async () => {
-    const others = ['zod@4', '@types/node@20', 'jest@30', 'jest-environment-jsdom@30'];
+    const others = ['zod@4', '@types/node@26', 'jest@30', 'jest-environment-jsdom@30'];
     home = await packed.install('libraries', [...libraryNames, ...others]);
     const everything = libraries.map((name, index) => `export * as p${index} from '@kv/${name}';`).join('\n');
     await writeFile(join(home, 'src/program.ts'), typedProgram);
@@ -335,7 +335,7 @@ describe('the libraries that npm installs from the registry', () => {
     await writeFile(join(home, 'embedded.test.cjs'), embeddedJestTest);
     const env = { ...process.env, KV_URL: running.connection };
     const { stderr } = await run(join(home, 'node_modules/.bin/jest'), [`--env=${environment}`], { cwd: home, env });
-    expect(stderr).toContain('6 passed');
+    expect(stderr).toContain('7 passed');
   });
 
   it('work in node:test', { timeout: 120_000 }, async () => {

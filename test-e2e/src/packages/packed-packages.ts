@@ -8,8 +8,7 @@ import { workspace } from '../bundled-command.ts';
 
 const run = promisify(execFile);
 
-/** The last major version for Node 20. */
-export const pnpm = 'pnpm@10.34.9';
+export const pnpm = 'pnpm@12.31.0';
 
 export class PackedPackages {
   /** For npm: without the settings of the npm that runs these tests. */
@@ -30,7 +29,7 @@ export class PackedPackages {
    */
   static async at(folder: string, tarballs: string): Promise<PackedPackages> {
     const inherited = Object.entries(process.env).filter(([name]) => !name.startsWith('npm_'));
-    const environment = { ...Object.fromEntries(inherited), ...(await offerPrebuilds(join(folder, 'prebuilds'))) };
+    const environment = { ...Object.fromEntries(inherited), ...(await offerPrebuild(join(folder, 'prebuilds'))) };
     return new PackedPackages(folder, environment, tarballs);
   }
 
@@ -73,7 +72,8 @@ export class PackedPackages {
     const page = await readFile(join(workspace, 'docs/install.md'), 'utf8');
     const [, settings = ''] = /^```yaml\n([\s\S]*?)^```$/m.exec(page) ?? [];
     await writeFile(join(home, 'pnpm-workspace.yaml'), settings);
-    const folders = [`--store-dir=${join(tools, 'pnpm-store')}`, `--cache-dir=${join(tools, 'pnpm-cache')}`];
+    // A shared cache would hide requests from the registry's log.
+    const folders = [`--store-dir=${join(tools, 'pnpm-store')}`, `--cache-dir=${home}-cache`];
     const options = { cwd: home, env: this.environment };
     await run(join(tools, 'node_modules/.bin/pnpm'), ['add', ...folders, ...packages], options).catch(
       (error: Error & { stdout: string }) => {
@@ -87,7 +87,7 @@ export class PackedPackages {
     const home = join(this.#folder, name);
     await mkdir(join(home, 'src'), { recursive: true });
     // npm 12 needs to be told that it may run install scripts, and install from git.
-    const allowScripts = { 'better-sqlite3': true, 'zstd-napi': true };
+    const allowScripts = { 'zstd-napi': true };
     await writeFile(join(home, 'package.json'), JSON.stringify({ private: true, type: 'module', allowScripts }));
     const settings = ['audit=false', 'update-notifier=false'];
     if (this.#registry !== undefined)
@@ -116,23 +116,13 @@ export class PackedPackages {
   }
 }
 
-/**
- * Users get the compiled parts of better-sqlite3 and zstd-napi as downloads. Here the workspace's stand for them, under the
- * names that their installer looks for.
- */
-async function offerPrebuilds(target: string): Promise<NodeJS.ProcessEnv> {
+/** Users get the compiled part of zstd-napi as a download. Here the workspace's stands for it, under the name that its installer looks for. */
+async function offerPrebuild(target: string): Promise<NodeJS.ProcessEnv> {
   await mkdir(target);
-  const variables: NodeJS.ProcessEnv = {};
-  for (const [name, module, binary] of [
-    ['better-sqlite3', 'better_sqlite3', `node-v${process.versions.modules}`],
-    ['zstd-napi', 'binding', 'napi-v8'],
-  ] as const) {
-    const home = join(workspace, 'node_modules', name);
-    const { version } = JSON.parse(await readFile(join(home, 'package.json'), 'utf8')) as { version: string };
-    const archive = `${name}-v${version}-${binary}-${process.platform}-${process.arch}.tar.gz`;
-    // Nothing else that the compiler left there: their installer loads the last module of the archive, and compiles if that fails.
-    await run('tar', ['-czf', join(target, archive), '-C', home, `build/Release/${module}.node`]);
-    variables[`npm_config_${name.replaceAll('-', '_')}_local_prebuilds`] = target;
-  }
-  return variables;
+  const home = join(workspace, 'node_modules/zstd-napi');
+  const { version } = JSON.parse(await readFile(join(home, 'package.json'), 'utf8')) as { version: string };
+  const archive = `zstd-napi-v${version}-napi-v8-${process.platform}-${process.arch}.tar.gz`;
+  // Nothing else that the compiler left there: the installer loads the last module of the archive, and compiles if that fails.
+  await run('tar', ['-czf', join(target, archive), '-C', home, 'build/Release/binding.node']);
+  return { npm_config_zstd_napi_local_prebuilds: target };
 }

@@ -16,7 +16,7 @@ import { connect } from 'kv';
 const kv = await connect(process.env.KV_URL);
 const values = kv.keyspace('default');
 if (process.argv[2]) await values.set('key', process.argv[2].repeat(1000));
-console.log(parseInt(process.versions.node), (await values.get('key')).length);
+console.log((await values.get('key')).length);
 await kv.close();
 `;
 
@@ -33,18 +33,8 @@ for (let opening = 0; opening < 2; opening++) {
 }
 `;
 
-interface Setting {
-  /** The major version of the `node` in the environment's PATH. */
-  readonly major: number;
-  /** The script of the command. Default: the one in `node_modules`. */
-  readonly kv?: string;
-}
-
-export async function useProduct(
-  project: string,
-  environment: NodeJS.ProcessEnv,
-  { major, kv = join(project, 'node_modules/.bin/kv') }: Setting,
-): Promise<void> {
+/** @param kv the script of the command */
+export async function useProduct(project: string, environment: NodeJS.ProcessEnv, kv: string): Promise<void> {
   const cwd = await mkdtemp(join(project, 'run-'));
   const [port = 0, redisPort = 0] = await findFreePorts(2);
   const env = { ...environment, KV_URL: `kv://127.0.0.1:${port}` };
@@ -65,13 +55,13 @@ export async function useProduct(
   for (const stream of [cluster.stdout, cluster.stderr]) stream.on('data', (part) => (printed += String(part)));
   try {
     await vi.waitFor(() => expect(printed).toContain('cluster ready'), { timeout: 120_000, interval: 100 });
-    expect(await run('application.js', 'a')).toBe(`${major} 1000`);
+    expect(await run('application.js', 'a')).toBe('1000');
     expect(await run(kv, 'backup', '--to', 'backups')).toContain(' is in backups');
-    expect(await run('application.js', 'bb')).toBe(`${major} 2000`);
+    expect(await run('application.js', 'bb')).toBe('2000');
     expect(await run(kv, 'restore', '--from', 'backups', '--keyspace', 'default', '--yes')).toContain(
       'is restored: 1 values',
     );
-    expect(await run('application.js')).toBe(`${major} 1000`);
+    expect(await run('application.js')).toBe('1000');
     for (const path of ['ui', 'openapi.json']) {
       expect((await fetch(`http://127.0.0.1:${port}/${path}`)).status, path).toBe(200);
     }

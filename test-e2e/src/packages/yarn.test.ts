@@ -55,7 +55,7 @@ describe.skipIf(!installation)(`kv is installed as the manual says${how}`, { tim
     const { version, engines } = JSON.parse(manifest) as { version: string; engines: { node: string } };
     // Yarn compares the `engines` of each package with this version.
     const oldestNode = join(folder.path, 'oldest-node.cjs');
-    const oldest = `${engines.node.replace('>=', '')}.0`;
+    const oldest = `${engines.node.replace('>=', '')}.0.0`;
     await writeFile(oldestNode, `Object.defineProperty(process.versions, 'node', { value: '${oldest}' });`);
     const { yarn } = await addKv('yarn', {
       NODE_OPTIONS: `--require "${oldestNode}"`,
@@ -79,7 +79,6 @@ describe.skipIf(!installation)(`kv is installed as the manual says${how}`, { tim
     // This is all that `yarn node` adds, and it saves a start of Yarn for each program.
     const NODE_OPTIONS = await yarn('node', '--print', 'process.env.NODE_OPTIONS');
     expect(NODE_OPTIONS).toContain('.pnp.cjs');
-    const setting = { major: Number.parseInt(process.versions.node, 10), kv: await yarn('bin', 'kv') };
-    await useProduct(project, { ...packed.environment, NODE_OPTIONS }, setting);
+    await useProduct(project, { ...packed.environment, NODE_OPTIONS }, await yarn('bin', 'kv'));
   });
 });

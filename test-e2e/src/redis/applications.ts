@@ -109,7 +109,8 @@ function redlock(url: string): Instance {
 }
 
 function keyv(url: string): Instance {
-  const cache = createKeyv(url).on('error', () => undefined);
+  const cache = createKeyv(url);
+  cache.on('error', () => undefined);
   const step = async (name: string): Promise<string> => {
     const entries = Array.from({ length: batchKeys }, (_, value) => ({
       key: `keyv:${name}:${value}`,

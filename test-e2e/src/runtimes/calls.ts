@@ -178,10 +178,8 @@ export const cases: Readonly<Record<string, (given: Given) => Promise<void>>> = 
     }
   },
 
-  'takes a URL if the runtime has WebSockets': async ({ sdk, webSocketUrl }) => {
-    const connecting = sdk.connect(webSocketUrl);
-    if (!('WebSocket' in globalThis)) return same(/use Node 22/.test((await failure(connecting)).message), true);
-    const kv = await connecting;
+  'takes the URL of a WebSocket': async ({ sdk, webSocketUrl }) => {
+    const kv = await sdk.connect(webSocketUrl);
     same(kv.cluster.members.length, 3);
     await kv.close();
   },

@@ -52,12 +52,8 @@ export async function nodeLayer(layer: string): Promise<string> {
 
   for (const folder of ['etc', 'opt']) await mkdir(join(layer, folder));
   await write(join(layer, 'etc/prebuild-installrc'), { download: '{name}.tar.gz', 'local-prebuilds': '/opt' });
-  const binaries = { 'better-sqlite3': 'better_sqlite3.node', 'zstd-napi': 'binding.node' };
-  for (const [name, binary] of Object.entries(binaries)) {
-    const [from, file] = [join(workspace, 'node_modules', name), `build/Release/${binary}`];
-    // better-sqlite3 13 has its binary in its package.
-    if (existsSync(join(from, file))) await run('tar', '-czf', join(layer, `opt/${name}.tar.gz`), '-C', from, file);
-  }
+  const zstd = join(workspace, 'node_modules/zstd-napi');
+  await run('tar', '-czf', join(layer, 'opt/zstd-napi.tar.gz'), '-C', zstd, 'build/Release/binding.node');
   return layer;
 }
 

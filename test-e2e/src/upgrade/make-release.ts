@@ -37,8 +37,6 @@ const bundle = await rolldown({
   external: (id) => !/^(@kv\/|@oxc-project\/runtime\/|[./])/.test(id),
   resolve: { conditionNames: ['@kv/source', 'node', 'import', 'default'] },
   platform: 'node',
-  // Node 20 does not know `using`.
-  transform: { target: 'node20' },
   cwd: source,
   tsconfig: false,
 });

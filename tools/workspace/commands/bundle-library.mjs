@@ -6,6 +6,7 @@ import { copyFileSync, cpSync, existsSync, mkdirSync, readdirSync, readFileSync,
 import { basename, dirname, join, posix, win32 } from 'node:path';
 import { readJson, root } from '../places.mjs';
 import { writePages } from './packed-pages.mjs';
+import { isOfHono, writeLicenses } from './bundle-hono.mjs';
 import { withArrowFunctions } from './with-arrow-functions.mjs';
 import { withoutStraightCodecs } from './without-straight-codecs.mjs';
 
@@ -97,8 +98,8 @@ const textCodecs = `const {
 const bytesOfNode = `const Uint8Array = Object.getPrototypeOf(require('node:buffer').Buffer);
 const ArrayBuffer = new Uint8Array(0).buffer.constructor;`;
 
-/** Rolldown keeps syntax that Node 20 cannot parse, such as `await using`, unless it has a target. */
-export const oldestNode = { target: 'node20.19' };
+/** Libraries also pass through their users' bundlers and into browsers, which may not parse `await using`. */
+const widelyParsed = { target: 'es2023' };
 
 /** True for an import of a file, before and after it is resolved, also on Windows. @param {string} id */
 export const isPath = (id) => id.startsWith('.') || win32.isAbsolute(id);
@@ -127,20 +128,23 @@ export async function bundleLibrary(name, dashboard) {
 /** @param {string} name @param {string} target @param {ReadonlySet<string>} bundled @returns the packages that the code imports */
 async function writeCode(name, target, bundled) {
   const [{ rolldown }, { dts }] = await Promise.all([import('rolldown'), import('rolldown-plugin-dts')]);
-  const entries = Object.fromEntries(entriesOf(name).map(({ file, source }) => [file, source]));
+  const entries = Object.fromEntries(entriesOf(name).map(({ file, source }) => [file, join(root, source)]));
   const hasEngine = bundled.has('lsm-storage');
+  const isExternal = (/** @type {string} */ id) =>
+    !isPath(id) && !isHelper(id) && !(id.startsWith('@kv/') && bundled.has(id.split('/')[1]));
   /** @type {import('rolldown').InputOptions} */
   const shared = {
-    external: (id) => !isPath(id) && !isHelper(id) && !(id.startsWith('@kv/') && bundled.has(id.split('/')[1])),
+    external: isExternal,
     resolve: { conditionNames: ['@kv/source', 'node', 'import', 'default'] },
     platform: 'node',
     cwd: root,
   };
 
-  const build = (/** @type {Record<string, string>} */ more) =>
+  const build = (/** @type {Record<string, string>} */ more, external = isExternal) =>
     rolldown({
       ...shared,
-      transform: oldestNode,
+      external,
+      transform: widelyParsed,
       plugins: hasEngine ? [withInstalledFolderHost] : [withPageMessages, withoutMemberMessages],
       input: { ...entries, ...more },
     });
@@ -149,19 +153,25 @@ async function writeCode(name, target, bundled) {
   const comments = { jsdoc: !bundled.has('cluster-node') };
   const isEngine = name === 'lsm-storage';
   const ofEngine = isEngine ? engineWorkers : { ...folderHost, ...engineWorkers };
-  const code = await build(hasEngine ? ofEngine : name === 'resp' ? scriptWorker : {});
-  await code.write({
+  const more = hasEngine ? ofEngine : name === 'resp' ? scriptWorker : {};
+  const code = await build(more);
+  const { output: written } = await code.write({
     dir: join(target, modulesOf(name)),
     comments,
     ...(hasEngine && withWorkers),
     ...(hasEngine && !isEngine && inSubfolder),
   });
-  const { output: written } = await code.write({
+  const withHono = bundled.has('node') ? await build(more, (id) => isExternal(id) && !isOfHono(id)) : code;
+  const { output: commonJs } = await withHono.write({
     ...(hasEngine && withWorkers),
     ...{ dir: join(target, 'cjs'), format: 'cjs', exports: 'named', esModule: true },
     comments,
     intro: hasEngine ? `${textCodecs}\n${bytesOfNode}` : textCodecs,
   });
+  writeLicenses(
+    join(target, 'cjs'),
+    commonJs.flatMap((each) => (each.type === 'chunk' ? each.moduleIds : [])),
+  );
 
   const variants = variantsOf(name);
   if (Object.keys(variants).length > 0) {
@@ -171,19 +181,19 @@ async function writeCode(name, target, bundled) {
     const optimization = { inlineConst: { mode: /** @type {const} */ ('all'), pass: 3 } };
     const forWeb = await rolldown({
       ...shared,
-      transform: oldestNode,
+      transform: widelyParsed,
       plugins,
       treeshake,
       optimization,
       input: variants,
     });
     // A minifier finds more in a second pass, so this one saves a page 1 % of its download. Names and lines stay readable.
-    const minify = { compress: oldestNode, mangle: false, codegen: { removeWhitespace: false } };
+    const minify = { compress: widelyParsed, mangle: false, codegen: { removeWhitespace: false } };
     await forWeb.write({ dir: target, minify });
   }
 
   const tsconfig = join(root, 'packages', name, 'tsconfig.lib.json');
-  const plugins = [dts({ oxc: true, emitDtsOnly: true, sourcemap: false, tsconfig })];
+  const plugins = [dts({ generator: 'oxc', dtsOnly: true, sourcemap: false, tsconfig })];
   const types = await rolldown({ ...shared, input: entries, plugins });
   const { output } = await types.generate({
     entryFileNames: (chunk) =>
@@ -256,7 +266,7 @@ function writeManifests(name, target, dependencies) {
  */
 function copyForKv(from, to) {
   const files = readdirSync(from, { recursive: true, encoding: 'utf8' }).map((file) => file.replaceAll('\\', '/'));
-  for (const file of files.filter((each) => /^(?!ui\/).*\.(js|ts)$|^cjs\/package\.json$/.test(each))) {
+  for (const file of files.filter((each) => /^(?!ui\/).*\.(js|ts)$|^cjs\/(package\.json|LICENSES\.md)$/.test(each))) {
     let text = readFileSync(join(from, file), 'utf8');
     for (const library of bundledLibraries) {
       const folder = posix.join('../..', library, file.startsWith('cjs/') ? 'cjs' : '.');

@@ -14,18 +14,17 @@ import {
   engineWorkers,
   isHelper,
   isPath,
-  oldestNode,
   scriptWorker,
   smallLibraries,
 } from './bundle-library.mjs';
 
-/** Lua for Redis clients. It is bundled because it declares Node 22: on Node 20, where it works, Yarn would refuse to install `kv`. */
+/** Lua for Redis clients. It is bundled, because `lua-memory.ts` fits only this version of it. */
 const interpreter = 'lua-redis-wasm';
 
 /** @type {import('rolldown').InputOptions} */
 const shared = {
   external: (id) => !id.startsWith('@kv/') && !isPath(id) && !isHelper(id) && id !== interpreter,
-  transform: oldestNode,
+  transform: { target: 'node26' },
   resolve: { conditionNames: ['@kv/source', 'node', 'import', 'default'] },
   platform: 'node',
   cwd: root,

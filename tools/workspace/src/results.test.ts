@@ -153,11 +153,11 @@ describe('the quick and the long run', () => {
   });
 });
 
-describe('the run on the newest Node', () => {
+describe('the run as a new user', () => {
   const run = { passed: 2, failures: [], skipped: [] };
 
   it('may skip a test that says what it needs', () => {
-    expect(describeCount(readRepeatedRun('newest Node', { ...run, skipped: ['a (needs root) b'] }))).toBe(
+    expect(describeCount(readRepeatedRun('new user', { ...run, skipped: ['a (needs root) b'] }))).toBe(
       '2 passed, 0 failed',
     );
   });
@@ -167,7 +167,7 @@ describe('the run on the newest Node', () => {
     ['b', { ...run, skipped: ['b'] }],
     ['npm test ended without results', undefined],
   ])('fails with: %s', (name, results) => {
-    expect(readRepeatedRun('newest Node', results).failures).toMatchObject([{ name: `newest Node: ${name}` }]);
+    expect(readRepeatedRun('new user', results).failures).toMatchObject([{ name: `new user: ${name}` }]);
   });
 });
 

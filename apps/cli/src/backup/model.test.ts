@@ -8,7 +8,7 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, truncateSync,
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { findEndpoint } from '../admin/endpoint.ts';
 import { useSource } from '../testing/backup-setup.ts';
 import { restore } from '../testing/commands.ts';
@@ -166,7 +166,7 @@ async function contents(): Promise<Contents> {
 const runs = process.env['KV_MODEL_RUNS'];
 
 it('every backup that is listed as good restores exactly', { timeout: runs === undefined ? 180_000 : 0 }, async () => {
-  const property = fc.asyncProperty(fc.array(round, { minLength: 5, maxLength: 7 }), async (rounds) => {
+  const property = fc.property(fc.array(round, { minLength: 5, maxLength: 7 }), async (rounds) => {
     const trial = new Trial();
     try {
       for (const [index, [step, damages]] of rounds.entries()) {
@@ -180,5 +180,5 @@ it('every backup that is listed as good restores exactly', { timeout: runs === u
   });
   // A sequence takes seconds, which is too long to shrink it.
   const more = runs === undefined ? {} : { numRuns: Number(runs), seed: Date.now() };
-  await fc.assert(property, { numRuns: 1, unbiased: true, endOnFailure: true, ...more });
+  await fc.assert(property, { numRuns: 1, plugins: [fc.unbiased()], endOnFailure: true, ...more });
 });

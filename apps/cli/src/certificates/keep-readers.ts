@@ -106,7 +106,7 @@ function readAcl(descriptor: number): ArrayBuffer | null {
 /** The package's own loader does not find its binary on musl systems such as Alpine. @throws if this CPU has no binary */
 function attributes(): ExtendedAttributes {
   const load = createRequire(import.meta.url);
-  const folder = dirname(load.resolve('fs-native-extensions/package.json'));
+  const folder = dirname(load.resolve('fs-native-extensions'));
   return load(join(folder, 'prebuilds', `linux-${process.arch}`, 'fs-native-extensions.node')) as ExtendedAttributes;
 }
 

@@ -1,11 +1,11 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { UsageCounter } from './prefix-usage.ts';
 
 const keys = fc.uniqueArray(fc.string({ unit: fc.constantFrom(...'ab/:0'), maxLength: 6 }), { size: 'medium' });
 
-it('UsageCounter lists the largest prefixes and adds up the others, as a map of all prefixes does', () => {
-  fc.assert(
+it('UsageCounter lists the largest prefixes and adds up the others, as a map of all prefixes does', async () => {
+  await fc.assert(
     fc.property(keys, fc.nat(3), fc.integer({ min: 1, max: 5 }), (rests, depth, limit) => {
       const counter = new UsageCounter({ start: 2, depth, limit });
       const model = new Map<string, { prefix: string; keys: number; bytes: number }>();

@@ -81,7 +81,7 @@ export class TopView {
 /** Returns how many entries of each list fit. The lists take turns, and the one with the fewest rows is next. */
 function shareRows(lists: readonly List[], rows: number): number[] {
   const shares = lists.map(({ entries, linesPerEntry }) => ({ entries, linesPerEntry, count: 0 }));
-  for (let left = rows; ; ) {
+  for (let left = rows; ;) {
     const [next] = shares
       .filter(({ entries, linesPerEntry, count }) => count < entries && linesPerEntry <= left)
       .sort((a, b) => a.count * a.linesPerEntry - b.count * b.linesPerEntry);

@@ -1,5 +1,5 @@
 /** No line of the input vanishes: it is stored, or it is counted as skipped, or an error names it. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { entriesIn, textOf } from '../testing/read-input.ts';
 import { BadLine } from './entries/bad-line.ts';
@@ -21,7 +21,7 @@ it('a table that is written correctly is read back field for field', { tags: 'th
   const order = fc.shuffledSubarray(['ID', 'name', 'city'] as const, { minLength: 3 });
   const files = fc.array(fc.tuple(order, fc.array(row, { maxLength: 4 })), { minLength: 1, maxLength: 3 });
   const title = fc.constantFrom('', 'Report\n', 'id\n\n');
-  const property = fc.asyncProperty(
+  const property = fc.property(
     files,
     title,
     delimiter,
@@ -48,7 +48,7 @@ it('each line of a table with any flaws is accounted for exactly once', { tags: 
   const field = textFrom('id', 'ID', 'a', 'x', 'x', 'x', '"', ' ', '\\n');
   const rows = fc.array(fc.oneof({ weight: 4, arbitrary: fc.tuple(field, field) }, fc.array(field, { maxLength: 3 })));
   const format = fc.constantFrom(undefined, undefined, 'csv', 'tsv');
-  const property = fc.asyncProperty(
+  const property = fc.property(
     rows,
     rows,
     delimiter,
@@ -99,7 +99,7 @@ it('each line of JSON Lines with any flaws is accounted for exactly once', { tag
     '}',
     '{"id":{}}',
   );
-  const property = fc.asyncProperty(fc.array(line), lineEnd, chunkBytes, async (later, end, bytes) => {
+  const property = fc.property(fc.array(line), lineEnd, chunkBytes, async (later, end, bytes) => {
     const lines = ['{"id":0}', ...later];
     const notes = new RecordedNotes();
     const found = (await entriesIn(lines.map((text) => text + end).join(''), {}, bytes, notes)) as (

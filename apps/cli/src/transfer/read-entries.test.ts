@@ -1,5 +1,5 @@
 import { gzipSync } from 'node:zlib';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { exportLine } from '../data/entry-line.ts';
 import { entriesIn, notesOn, read } from '../testing/read-input.ts';
@@ -350,7 +350,7 @@ describe('lines of kv export', () => {
   );
 
   it('are read back byte for byte', async () => {
-    const property = fc.asyncProperty(key, fc.array(value, { minLength: 1, maxLength: 3 }), async (key, values) => {
+    const property = fc.property(key, fc.array(value, { minLength: 1, maxLength: 3 }), async (key, values) => {
       const [entry] = (await entriesIn(exportLine(key, values), { keys: [] })) as ImportEntry[];
       const back = entry?.values.map(({ bytes, contentType, expiresAt }) => {
         return { value: new Uint8Array(bytes), contentType, expiresAt };

@@ -1,12 +1,12 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { bytesOf, fromBase64, showKey, toBase64url } from './bytes.ts';
 import { linkTo, parseRoute } from './route.ts';
 
 describe('a key', () => {
-  it('keeps its bytes in a request and in a link', { tags: 'thorough' }, () => {
+  it('keeps its bytes in a request and in a link', { tags: 'thorough' }, async () => {
     const keys = fc.oneof(fc.uint8Array({ minLength: 1 }), fc.string({ unit: 'binary', minLength: 1 }).map(bytesOf));
-    fc.assert(
+    await fc.assert(
       fc.property(keys, (bytes) => {
         const key = new Uint8Array(bytes);
         expect(toBase64url(key)).toBe(Buffer.from(key).toString('base64url'));

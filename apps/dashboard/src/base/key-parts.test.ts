@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { splitKeys } from './key-parts.ts';
 
@@ -18,9 +18,9 @@ it('keeps the end of a key that has no neighbour', () => {
   expect([...splitKeys([`${one}:user:1`]).values()]).toEqual([[`${one}:`, 'user:1']]);
 });
 
-it('loses no character, and cuts none in two', () => {
+it('loses no character, and cuts none in two', async () => {
   const key = fc.string({ unit: fc.constantFrom('a', ':', '😀', '😁'), minLength: 15, maxLength: 40 });
-  fc.assert(
+  await fc.assert(
     fc.property(key, fc.array(key), (prefix, ends) => {
       for (const [whole, parts] of splitKeys(ends.map((end) => prefix + end))) {
         expect(parts.join('')).toBe(whole);

@@ -1,7 +1,4 @@
-/**
- * Reads the limits of this process's cgroup and its ancestors. `process.constrainedMemory` ignores ancestors, and Node 20 ignores CPU
- * quotas.
- */
+/** Reads the limits of this process's cgroup and its ancestors. `process.constrainedMemory` ignores ancestors. */
 import fs from 'node:fs';
 import { dirname, join } from 'node:path';
 

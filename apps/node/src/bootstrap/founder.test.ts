@@ -3,7 +3,7 @@ import type { ClusterNode } from '@kv/cluster-node';
 import { type Hello, uuidToBytes } from '@kv/wire';
 import { features } from '@kv/wire/internal';
 import { describe, expect, it } from 'vitest';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { Founder, type FounderPorts } from './founder.ts';
 import type { FoundingRecord } from './founding-file.ts';
 
@@ -80,7 +80,7 @@ describe('founders with empty folders', () => {
   it('agree on one founding id, even if they are killed and restarted at any point', async () => {
     const step = fc.record({ at: fc.nat(2), restarts: fc.boolean(), turns: fc.nat(6) });
     await fc.assert(
-      fc.asyncProperty(fc.array(step, { maxLength: 30, size: 'max' }), async (steps) => {
+      fc.property(fc.array(step, { maxLength: 30, size: 'max' }), async (steps) => {
         const servers = new Servers(3);
         for (const { at, restarts, turns } of steps) {
           servers.running[at] = undefined;

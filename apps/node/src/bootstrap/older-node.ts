@@ -73,8 +73,7 @@ export function joinsBeside(
 }
 
 export type ReleaseVerdict =
-  | { readonly type: 'supported' }
-  | { readonly type: 'too-old' | 'unknown'; readonly why: string };
+  { readonly type: 'supported' } | { readonly type: 'too-old' | 'unknown'; readonly why: string };
 
 /**
  * Judges the answer of {@link versionsPath}. A node that is down does not count: it must be upgraded before it returns.

@@ -20,6 +20,7 @@ import { readTopologyFile } from './topology-file.ts';
 import { weightSchema } from './weight.ts';
 
 const mebibyte = 1024 * 1024;
+const weightForm = { error: 'must be a number from 0.01 to 1000, or disk' };
 const yes = z.union([z.boolean(), z.stringbool()], { error: 'must be true or false' });
 const text = z.string({ error: 'is required' }).min(1, { error: 'must not be empty', abort: true });
 const list = z
@@ -81,13 +82,8 @@ const options = z.strictObject({
   dataCentre: text.optional().meta({ value: 'NAME', description: 'data centre of a node that joins' }),
   weight: z
     .union(
-      [
-        z.literal('disk'),
-        z.coerce.number().refine((weight) => weightSchema.safeParse(weight).success, { abort: true }),
-      ],
-      {
-        error: 'must be a number from 0.01 to 1000, or disk',
-      },
+      [z.literal('disk'), z.coerce.number().refine((weight) => weightSchema.safeParse(weight).success, weightForm)],
+      weightForm,
     )
     .optional()
     .meta({

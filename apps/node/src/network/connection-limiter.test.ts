@@ -149,7 +149,7 @@ it('a node applies --connections-per-address', async () => {
 it('admitStream leaves an eighth of the total limit, and of the limit per address, for requests', () => {
   const shared = new ConnectionLimiter({ max: 24, maxPerAddress: () => 16, closing: () => undefined });
   const streamsFrom = (remoteAddress: string): Duplex[] => {
-    for (const streams: Duplex[] = []; ; ) {
+    for (const streams: Duplex[] = []; ;) {
       const socket = Object.assign(new PassThrough(), { remoteAddress });
       shared.admit(socket);
       shared.begin(socket);

@@ -39,7 +39,7 @@ export class LineFile {
 
   #append(line: string): void {
     const bytes = Buffer.from(this.#isTorn ? `\n${line}` : line);
-    for (let at = 0; at < bytes.length; ) {
+    for (let at = 0; at < bytes.length;) {
       at += this.#writeBytes(bytes, at);
       this.#isTorn = bytes[at - 1] !== lineEnd;
     }

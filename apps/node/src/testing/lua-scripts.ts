@@ -2,7 +2,7 @@
  * Generates scripts whose replies must be those of a real Redis: numbers, libraries, results and errors. They run with the
  * keys `a` and `b`. None depends on chance or on an address. None fails after a write, which Redis would keep.
  */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 
 type Lua = fc.Arbitrary<string>;
 

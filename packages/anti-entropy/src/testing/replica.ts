@@ -62,7 +62,7 @@ export function runExchange(
 ): ExchangeReport {
   const exchange = new Exchange(ours.tree, ours.list, options);
   const [requests, differences]: [ExchangeRequest[], Difference[]] = [[], []];
-  for (let effects = exchange.start(); ; ) {
+  for (let effects = exchange.start(); ;) {
     let request: ExchangeRequest | undefined;
     for (const effect of effects) {
       if (effect.type === 'done') return { outcome: effect.outcome, requests, differences };

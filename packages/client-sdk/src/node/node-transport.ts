@@ -155,7 +155,7 @@ function connectChecked(host: string, port: number, secrets: SecureContextOption
 /** Reads the head of an HTTP answer. It skips interim answers, such as `103`, which a proxy may send first. */
 function answerIn(bytes: Buffer): { readonly status: number; readonly end: number } | 'incomplete' | 'malformed' {
   const text = bytes.toString('latin1', 0, maxHeadBytes);
-  for (let start = 0; 'HTTP/'.startsWith(text.slice(start, start + 5)); ) {
+  for (let start = 0; 'HTTP/'.startsWith(text.slice(start, start + 5));) {
     const blank = text.indexOf('\r\n\r\n', start);
     if (blank < 0) return text.length < maxHeadBytes ? 'incomplete' : 'malformed';
     const status = Number(/^\S+ (\d{3})\s/.exec(text.slice(start))?.[1]);

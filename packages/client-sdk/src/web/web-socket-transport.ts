@@ -48,8 +48,6 @@ class WebSocketLink implements Link {
   #dial(url: string, probed: Probed | undefined): void {
     this.#state = 'dialling';
     try {
-      if (typeof WebSocket === 'undefined')
-        throw new Error('this runtime has no WebSocket; use Node 22 or later, or write kv://');
       this.#socket = new WebSocket(url + webSocketPath);
     } catch (error) {
       // The constructor throws, for example, if a page that was loaded over HTTPS uses `ws://`.

@@ -94,8 +94,7 @@ export interface PutResult extends WriteResult {
  * key has no value). `holds` is called for each attempt and must depend only on its argument.
  */
 export type RequestCondition =
-  | ChangeCondition
-  | { readonly type: 'test'; readonly holds: (version: Version | undefined) => boolean };
+  ChangeCondition | { readonly type: 'test'; readonly holds: (version: Version | undefined) => boolean };
 
 /** A change of a key in a strong keyspace. */
 export interface ChangeRequest extends RequestOptions {

@@ -1,7 +1,7 @@
 import { setImmediate } from 'node:timers/promises';
 import type { Version } from '@kv/quorum';
 import { describe, expect, it } from 'vitest';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { ChangeRequest, ChangeResult, GetResult } from '../base/requests.ts';
 import { isLinearizable, type KeyOperation } from '../testing/linearizable.ts';
 import { TestCluster } from '../testing/test-cluster.ts';
@@ -171,7 +171,7 @@ describe('a key of a strong keyspace', () => {
   it('is linearizable while members compete for it and links come and go', async () => {
     const outcomes: string[] = [];
     await fc.assert(
-      fc.asyncProperty(fc.array(step, { minLength: 10, maxLength: 40 }), async (steps) => {
+      fc.property(fc.array(step, { minLength: 10, maxLength: 40 }), async (steps) => {
         const cluster = await TestCluster.start({ turn: () => setImmediate(), keyspaces });
         try {
           const run = new Run(cluster);

@@ -2,7 +2,7 @@
 // @module-tag thorough
 import { setImmediate } from 'node:timers/promises';
 import type { KeyspaceChange, TopologyState } from '@kv/wire';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import type { TopologyChangeResult } from '../cluster/consensus/topology-changer.ts';
 import { firstTopology } from '../cluster/topology/first-topology.ts';
@@ -189,23 +189,19 @@ const parts = fc.uniqueArray(fc.record({ tag: fc.integer({ min: 128, max: 255 })
 const names = Object.keys(stories);
 
 it('every node keeps the unknown parts of a topology through every kind of change, in any order, and a restart', async () => {
-  const property = fc.asyncProperty(
-    parts,
-    fc.shuffledSubarray(names, { minLength: names.length }),
-    async (drawn, order) => {
-      const unknownParts = drawn.toSorted((a, b) => a.tag - b.tag);
-      await start(unknownParts);
-      try {
-        for (const name of [...order, 'restart']) {
-          await stories[name]!();
-          await settled();
-          const kept = present().map((member) => member.node!.topology.state.unknownParts);
-          expect(kept, `after ${name}`).toEqual([unknownParts, unknownParts, unknownParts]);
-        }
-      } finally {
-        await cluster.close();
+  const property = fc.property(parts, fc.shuffledSubarray(names, { minLength: names.length }), async (drawn, order) => {
+    const unknownParts = drawn.toSorted((a, b) => a.tag - b.tag);
+    await start(unknownParts);
+    try {
+      for (const name of [...order, 'restart']) {
+        await stories[name]!();
+        await settled();
+        const kept = present().map((member) => member.node!.topology.state.unknownParts);
+        expect(kept, `after ${name}`).toEqual([unknownParts, unknownParts, unknownParts]);
       }
-    },
-  );
+    } finally {
+      await cluster.close();
+    }
+  });
   await fc.assert(property, { numRuns: 2, endOnFailure: true });
 });

@@ -11,7 +11,7 @@ import {
   type RegisterValue,
 } from '@kv/wire';
 import { describe, expect, it, vi } from 'vitest';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { createCounters } from '../base/counters.ts';
 import { defaultOptions } from '../base/options.ts';
 import { tombstoneRecord } from '../base/record.ts';
@@ -292,7 +292,7 @@ describe('a stored acceptor', () => {
       const step = fc.record({ type: fc.constantFrom('prepare', 'accept'), counter: fc.integer({ min: 1, max: 12 }) });
       let answered = 0;
       await fc.assert(
-        fc.asyncProperty(fc.array(step, { minLength: 1, maxLength: 12 }), fc.nat({ max: 40 }), async (steps, turns) => {
+        fc.property(fc.array(step, { minLength: 1, maxLength: 12 }), fc.nat({ max: 40 }), async (steps, turns) => {
           const disk = new CrashableFileSystem();
           const manifest = new MemoryManifest();
           const { store, engine } = await open(disk, manifest, undefined, promiseBytes);

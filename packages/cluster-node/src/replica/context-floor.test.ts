@@ -1,6 +1,6 @@
 import { type Context, mergeSiblings, noSiblings, type Sibling, type SiblingSet, writeSibling } from '@kv/quorum';
 import { counterIn, floorActor, floorOf } from '@kv/wire/internal';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { lowestUsefulFloor, mergeWithFloors, trimSets, withoutDroppedEntries } from './context-floor.ts';
 
@@ -58,7 +58,7 @@ describe('mergeWithFloors', () => {
     expect(valuesOf(merge(trimmed, written(third, 'a', 200)))).toEqual(['c at 30', 'a at 200']);
   });
 
-  it('gives every owner the siblings that it would have without trims, and equal sets in the end', () => {
+  it('gives every owner the siblings that it would have without trims, and equal sets in the end', async () => {
     const step = fc.record({
       kind: fc.constantFrom('write', 'write', 'blind', 'merge', 'merge', 'trim', 'replace'),
       owner: fc.nat(2),
@@ -104,6 +104,6 @@ describe('mergeWithFloors', () => {
       for (const set of [a, b, c]) expect([merge(set, all), merge(all, set)]).toEqual([all, all]);
       expect(floorOf(all.context)).toBe(Math.max(...[a, b, c].map(({ context }) => floorOf(context))));
     });
-    fc.assert(property, { numRuns: 100 });
+    await fc.assert(property, { numRuns: 100 });
   });
 });

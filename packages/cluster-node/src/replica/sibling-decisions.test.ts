@@ -1,7 +1,7 @@
 import { type Context, noSiblings, SiblingError, type SiblingSet, writeSibling } from '@kv/quorum';
 import { decodeSiblings, encodeRecordMeta, encodeSiblings, type SiblingValue } from '@kv/wire';
 import { describe, expect, it } from 'vitest';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { StoredRecord } from '../base/record.ts';
 import { defaultStrategies } from '../node/strategies.ts';
 import { dottingDecision, mergingDecision } from './sibling-decisions.ts';
@@ -60,8 +60,8 @@ const records = fc.array(step, { minLength: 1, maxLength: 12 }).map((steps) => {
 });
 
 describe('a replica that is sent sets of siblings', () => {
-  it('holds the same bytes in the end, in whatever order they arrive, and however often', () => {
-    fc.assert(
+  it('holds the same bytes in the end, in whatever order they arrive, and however often', async () => {
+    await fc.assert(
       fc.property(
         records.chain((all) =>
           fc.tuple(fc.constant(all), fc.shuffledSubarray([...all, ...all], { minLength: all.length })),

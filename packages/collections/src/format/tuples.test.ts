@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { IndexKeys } from './keys.ts';
 import { escapeText, unescapeText } from './tuples.ts';
@@ -13,16 +13,16 @@ const padded = (value: string) =>
   Array.from(value, (each) => each.codePointAt(0)!.toString(16).padStart(6, '0')).join('');
 const keys = new IndexKeys('c', 'i', { since: 1, unique: false, spread: false });
 
-function sortsByValue<Value>(
+async function sortsByValue<Value>(
   values: fc.Arbitrary<Value>,
   sortable: (value: Value) => unknown = (value) => value,
-): void {
+): Promise<void> {
   const pair = fc.tuple(values, values);
   const property = fc.property(pair, pair, (a, b) => {
     const expected = compare(sortable(a[0]), sortable(b[0])) || compare(sortable(a[1]), sortable(b[1]));
     expect(Buffer.compare(Buffer.from(keys.entry(a, 'id')), Buffer.from(keys.entry(b, 'id')))).toBe(expected);
   });
-  fc.assert(property, { numRuns: 500 });
+  await fc.assert(property, { numRuns: 500 });
 }
 
 it('keys sort numbers by value', () => sortsByValue(fc.oneof(fc.double({ noNaN: true }), fc.constantFrom(0, -0, 1))));
@@ -31,12 +31,12 @@ it('keys sort dates by value', () => sortsByValue(fc.date({ noInvalidDate: true 
 it('keys sort false before true', () => sortsByValue(fc.boolean()));
 it('keys sort text by code point', () => sortsByValue(text, padded));
 
-it('any text becomes well-formed text without braces, and reads back', () => {
+it('any text becomes well-formed text without braces, and reads back', async () => {
   const property = fc.property(text, (given) => {
     const escaped = escapeText(given);
     expect(Buffer.from(escaped).toString()).toBe(escaped);
     expect(escaped).not.toMatch(/[{} ]/);
     expect(unescapeText(escaped)).toBe(given);
   });
-  fc.assert(property, { numRuns: 500 });
+  await fc.assert(property, { numRuns: 500 });
 });

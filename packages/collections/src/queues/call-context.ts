@@ -3,7 +3,6 @@
 interface AsyncStorage<Value> {
   run<Result>(value: Value, work: () => Result): Result;
   getStore(): Value | undefined;
-  disable(): void;
 }
 
 interface Runtime<Value> {
@@ -37,16 +36,6 @@ export class CallContext<Value> {
       return await (storage === undefined ? work() : storage.run(value, work));
     } finally {
       this.#running.delete(value);
-      if (storage !== undefined && this.#running.size === 0) disable(storage);
     }
-  }
-}
-
-/** Before Node 24, an enabled storage slows down every promise of the process. */
-function disable(storage: AsyncStorage<unknown>): void {
-  try {
-    storage.disable();
-  } catch {
-    // Cloudflare Workers do not implement it, and do not need it.
   }
 }

@@ -12,9 +12,7 @@ export interface JobContext {
 
 /** A run is `interrupted` if it throws after its signal has aborted, or does not end when its worker stops. */
 export type Ending =
-  | { readonly type: 'done' }
-  | { readonly type: 'failed'; readonly cause: unknown }
-  | { readonly type: 'interrupted' };
+  { readonly type: 'done' } | { readonly type: 'failed'; readonly cause: unknown } | { readonly type: 'interrupted' };
 
 const context = new CallContext<Run>();
 

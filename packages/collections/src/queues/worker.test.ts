@@ -1,6 +1,5 @@
 /** Handlers that are slow, hang, crash their program, or stop their worker. */
 // @module-tag thorough
-import { AsyncLocalStorage } from 'node:async_hooks';
 import { KvError } from '@kv/client-sdk';
 import { describe, expect, it, vi } from 'vitest';
 import { z } from 'zod';
@@ -149,7 +148,6 @@ it('a job that crashes its program takes no neighbour into the dead letters', as
 
 describe('a handler that hangs', () => {
   it('fails at the time limit, frees its place, and does not block close', async () => {
-    using disable = vi.spyOn(AsyncLocalStorage.prototype, 'disable');
     const time = manualTime();
     const db = await store.open({ mail: queue(z.string(), { timeoutMs: 5000, backoffMs: [] }) }, { ports: time.ports });
     await db.transaction((tx) => ['a', 'b'].map((id) => tx.mail.enqueue(id, { id })));
@@ -158,8 +156,6 @@ describe('a handler that hangs', () => {
     await time.pass(5000);
     await until(() => signals.length === 2);
     await Promise.all([db.close(), time.pass(5000)]);
-    // An enabled storage slows down every promise of the program.
-    expect(disable).toHaveBeenCalledTimes(2);
     expect(signals.map(({ reason }) => (reason as Error).name)).toEqual(['TimeoutError', 'TimeoutError']);
     expect((await db.mail.deadLetters()).items).toMatchObject(
       Array(2).fill({ error: 'the job ran for longer than 5000 ms' }),

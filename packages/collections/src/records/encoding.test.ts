@@ -1,5 +1,5 @@
 /** What is stored, indexed and read is one value. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { z } from 'zod';
 import { type Fields, fromJson, toJson } from '../format/values.ts';
@@ -13,7 +13,7 @@ let drawn = 0;
 const fresh = () => `made-${(drawn += 1)}`;
 const isMade: unknown = expect.stringMatching(/^made-\d+$/);
 
-describe('for any schema with defaults, transforms and ids', () => {
+describe('for any schema with defaults, transforms and ids', async () => {
   interface Field {
     readonly schema: z.ZodType;
     readonly input: unknown;
@@ -73,7 +73,7 @@ describe('for any schema with defaults, transforms and ids', () => {
     [(schema) => z.preprocess((input) => ({ ...(input as object) }), schema), {}],
     [(schema) => schema.transform((record) => ({ ...record, role: 'user' })), { role: 'user' }],
   ];
-  const cases = fc.sample(fc.tuple(fc.constantFrom(...ids), field, field, fc.constantFrom(...wrappers)), {
+  const cases = await fc.sample(fc.tuple(fc.constantFrom(...ids), field, field, fc.constantFrom(...wrappers)), {
     seed: 1,
     numRuns: 80,
   });

@@ -10,7 +10,7 @@ const progressTtlMs = 86_400_000;
 
 /** @throws CollectionError OUTDATED, INVALID_ARGUMENT if the database is closed; KvError */
 export async function repair(store: Store, table: Table): Promise<RepairReport> {
-  for (let repaired = 0; ; ) {
+  for (let repaired = 0; ;) {
     store.checkOpen();
     const result = await underLock(store, table, (catalog, lost) => {
       // An import gives the catalog another version, so progress that was imported does not count.

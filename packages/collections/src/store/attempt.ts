@@ -25,9 +25,7 @@ export interface Addition {
 }
 
 export type Write =
-  | ({ readonly type: 'set' } & Found)
-  | { readonly type: 'delete' }
-  | ({ readonly type: 'add' } & Addition);
+  ({ readonly type: 'set' } & Found) | { readonly type: 'delete' } | ({ readonly type: 'add' } & Addition);
 
 /** Throws if the value of a key forbids the transaction's write to it. */
 export type Rule = (value: unknown) => void;

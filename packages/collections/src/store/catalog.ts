@@ -96,7 +96,7 @@ export class Catalog {
 
   /** Stores the parts that `next` returns, if they differ. It is called again after a conflict. */
   async change(next: (parts: CatalogParts) => CatalogParts): Promise<void> {
-    for (let failed: CatalogState | undefined; ; ) {
+    for (let failed: CatalogState | undefined; ;) {
       const state = await this.load();
       const parts = next(state.parts);
       if (JSON.stringify(parts) === JSON.stringify(state.parts)) return;

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { ArrivalWindow } from './arrival-window.ts';
 
@@ -18,9 +18,9 @@ describe('ArrivalWindow', () => {
     expect(window.deviationMs).toBe(500);
   });
 
-  it('reports the mean and deviation of only the last intervals', () => {
+  it('reports the mean and deviation of only the last intervals', async () => {
     const interval = fc.double({ min: 0, max: 5000, noNaN: true });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.integer({ min: 2, max: 20 }), fc.array(interval, { maxLength: 200 }), (capacity, intervals) => {
         const window = new ArrivalWindow(capacity, 1000);
         for (const one of intervals) window.add(one);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { deviationsOfPhi, phiOfDeviations } from './normal-tail.ts';
 
@@ -44,12 +44,12 @@ describe('phi of a normally distributed arrival (Hayashibara 2004, section 4.3)'
     expect(deviationsOfPhi(phi)).toBeCloseTo(deviations, 11);
   });
 
-  it('phiOfDeviations() never decreases, not even where it switches between its two formulas', () => {
+  it('phiOfDeviations() never decreases, not even where it switches between its two formulas', async () => {
     const deviations = fc.oneof(
       fc.double({ min: -40, max: 400, noNaN: true }),
       fc.double({ min: 2.9, max: 3.1, noNaN: true }),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(deviations, fc.double({ min: 1e-9, max: 10, noNaN: true }), (at, more) => {
         const phi = phiOfDeviations(at);
         expect(phi).toBeGreaterThanOrEqual(0);
@@ -58,8 +58,8 @@ describe('phi of a normally distributed arrival (Hayashibara 2004, section 4.3)'
     );
   });
 
-  it('deviationsOfPhi() is the inverse of phiOfDeviations()', () => {
-    fc.assert(
+  it('deviationsOfPhi() is the inverse of phiOfDeviations()', async () => {
+    await fc.assert(
       fc.property(fc.double({ min: 0.302, max: 300, noNaN: true }), (phi) => {
         expect(phiOfDeviations(deviationsOfPhi(phi))).toBeCloseTo(phi, 9);
       }),

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { PhiAccrualDetector, type PhiAccrualOptions } from './phi-accrual-detector.ts';
 
@@ -52,10 +52,10 @@ describe('PhiAccrualDetector', () => {
     expect(detector.phi(detector.lastArrivalAt + 2750)).toBeCloseTo(2.206_931_805_795_301, 9);
   });
 
-  it('has a timeout at which phi crosses the threshold exactly', () => {
+  it('has a timeout at which phi crosses the threshold exactly', async () => {
     const interval = fc.double({ min: 0, max: 8000, noNaN: true });
     const thresholds = fc.double({ min: 1, max: 16, noNaN: true });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(interval, { maxLength: 50 }), thresholds, (intervals, threshold) => {
         const detector = after(intervals, { threshold });
         const { lastArrivalAt, timeoutMs } = detector;
@@ -65,9 +65,9 @@ describe('PhiAccrualDetector', () => {
     );
   });
 
-  it('phi() never decreases while the silence lasts', () => {
+  it('phi() never decreases while the silence lasts', async () => {
     const times = fc.array(fc.double({ min: 0, max: 60_000, noNaN: true }), { minLength: 2, maxLength: 20 });
-    fc.assert(
+    await fc.assert(
       fc.property(times, (silences) => {
         const detector = after(regular);
         const phis = silences.sort((a, b) => a - b).map((silence) => detector.phi(200_000 + silence));

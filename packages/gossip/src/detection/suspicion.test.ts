@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { Suspicion, type SuspicionBounds, suspicionTimeoutMs } from './suspicion.ts';
 
@@ -22,9 +22,9 @@ describe('suspicion timeout (Lifeguard, section IV-B: max - (max - min) log(C + 
     expect(suspicionTimeoutMs({ ...bounds, expectedConfirmations }, confirmations)).toBeCloseTo(timeout, 6);
   });
 
-  it('stays within its bounds, and never grows with another confirmation', () => {
+  it('stays within its bounds, and never grows with another confirmation', async () => {
     const anyBounds = fc.record({ minMs: fc.nat(10_000), more: fc.nat(50_000), expectedConfirmations: fc.nat(20) });
-    fc.assert(
+    await fc.assert(
       fc.property(anyBounds, fc.nat(25), ({ minMs, more, expectedConfirmations }, confirmations) => {
         const any = { minMs, maxMs: minMs + more, expectedConfirmations };
         const timeout = suspicionTimeoutMs(any, confirmations);

@@ -1,11 +1,11 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { isBoundedText, utf8Length } from './bounded-text.ts';
 
 describe('utf8Length', () => {
-  it('counts the bytes that an encoder writes', { tags: 'thorough' }, () => {
+  it('counts the bytes that an encoder writes', { tags: 'thorough' }, async () => {
     const text = fc.string({ unit: 'binary', maxLength: 50 });
-    fc.assert(
+    await fc.assert(
       fc.property(text, (value) => {
         expect(utf8Length(value)).toBe(Buffer.byteLength(value, 'utf8'));
       }),

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { ageAgainst, compareStates, isMemberStatus, type MemberState, mergeStates } from './member-state.ts';
 
@@ -16,24 +16,24 @@ function state(generation: number, heartbeat: number, status: MemberState['statu
 }
 
 describe('merging the states of one member', () => {
-  it('is commutative', () => {
-    fc.assert(
+  it('is commutative', async () => {
+    await fc.assert(
       fc.property(anyState, anyState, (a, b) => {
         expect(mergeStates(a, b)).toEqual(mergeStates(b, a));
       }),
     );
   });
 
-  it('is associative', () => {
-    fc.assert(
+  it('is associative', async () => {
+    await fc.assert(
       fc.property(anyState, anyState, anyState, (a, b, c) => {
         expect(mergeStates(mergeStates(a, b), c)).toEqual(mergeStates(a, mergeStates(b, c)));
       }),
     );
   });
 
-  it('is idempotent', () => {
-    fc.assert(
+  it('is idempotent', async () => {
+    await fc.assert(
       fc.property(anyState, anyState, (a, b) => {
         const merged = mergeStates(a, b);
         expect(mergeStates(merged, a)).toEqual(merged);
@@ -42,8 +42,8 @@ describe('merging the states of one member', () => {
     );
   });
 
-  it('compareStates() returns 0 only for identical states, and is antisymmetric', () => {
-    fc.assert(
+  it('compareStates() returns 0 only for identical states, and is antisymmetric', async () => {
+    await fc.assert(
       fc.property(anyState, anyState, (a, b) => {
         expect(compareStates(a, b) === 0).toBe(JSON.stringify(a) === JSON.stringify(b));
         expect(Math.sign(compareStates(a, b)) + Math.sign(compareStates(b, a))).toBe(0);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { gossipLimits } from './gossip-limits.ts';
 import type { GossipMessage } from './gossip-message.ts';
@@ -139,9 +139,9 @@ describe('validateMessage', () => {
     expect(reasonOf({ ...syn, digests: [proxy] })).toBe('malformed reading the message failed');
   });
 
-  it('keeps the detail of a refusal within 80 characters for arbitrary input', () => {
+  it('keeps the detail of a refusal within 80 characters for arbitrary input', async () => {
     const anything = fc.anything({ withBigInt: true, withNullPrototype: true, withSparseArray: true, maxDepth: 4 });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.constantFrom<object>(syn, ack, ack2), fc.dictionary(fc.string(), anything), (message, more) => {
         const validation = validateMessage({ ...message, ...more }, context);
         if (validation.outcome === 'refused') expect(validation.detail.length).toBeLessThanOrEqual(80);
@@ -149,11 +149,11 @@ describe('validateMessage', () => {
     );
   });
 
-  it('returns randomly generated valid messages unchanged', () => {
+  it('returns randomly generated valid messages unchanged', async () => {
     const version = { id: fc.constantFrom('a', 'known', '\u{1f600}'), generation: fc.nat(9), heartbeat: fc.nat(9) };
     const entry = fc.record({ ...version, status: fc.constantFrom('joining', 'left'), address: fc.constant('x:1') });
     const list = fc.uniqueArray(entry, { selector: ({ id }) => id, maxLength: 3 });
-    fc.assert(
+    await fc.assert(
       fc.property(list, (states) => {
         const message = { type: 'gossip-ack2', clusterId: 'c1', states, suspects: [] } as GossipMessage;
         expect(validateMessage(message, context)).toEqual({ outcome: 'valid', message });

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import type { GossipMessage } from './gossip-message.ts';
 import { SizeLimit, sizeAsJson } from './size-limit.ts';
@@ -24,8 +24,8 @@ function entriesOf(message: GossipMessage): object[] {
   return [...message.states, ...(message.type === 'gossip-ack' ? message.digests : [])];
 }
 
-it('SizeLimit.split() returns parts within the limit that together contain each digest and state once', () => {
-  fc.assert(
+it('SizeLimit.split() returns parts within the limit that together contain each digest and state once', async () => {
+  await fc.assert(
     fc.property(messages, fc.integer({ min: 300, max: 2000 }), (message, maxBytes) => {
       const { parts, omitted } = new SizeLimit(maxBytes, sizeAsJson).split(message);
       expect(omitted).toBe(0);

@@ -1,10 +1,10 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { EventQueue } from './event-queue.ts';
 
 describe('EventQueue', () => {
-  it('runs only the events that are due, in order of time, and ties in the order of scheduling', () => {
-    fc.assert(
+  it('runs only the events that are due, in order of time, and ties in the order of scheduling', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.nat(50), { maxLength: 100 }), fc.nat(50), (times, until) => {
         const queue = new EventQueue();
         const ran: (readonly [number, number])[] = [];

@@ -56,7 +56,7 @@ export class OwnerSearch {
     let draws = 0;
     const unsurveyed = new Set<number>();
     this.#survey(placement.lists.owners.keys());
-    for (let trial = 0; trial < max; ) {
+    for (let trial = 0; trial < max;) {
       if (draws++ % 128 === 0) {
         this.#goals.quotaWeight = 0.5 + (5 * trial) / max;
         this.#survey(unsurveyed);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { holdersOf } from '../ring/clockwise-walk.ts';
 import type { Copies } from '../ring/copies.ts';
@@ -9,8 +9,8 @@ import { Placement } from './placement.ts';
 const sorted = (numbers: Iterable<number>): number[] => [...numbers].sort((a, b) => a - b);
 const counts: fc.Arbitrary<Copies> = fc.oneof(fc.integer({ min: 1, max: 5 }), fc.constant({ dc0: 2, dc1: 1 }));
 
-it('Placement.try() keeps the holders equal to those of holdersOf(), whether a trial is kept or undone', () => {
-  fc.assert(
+it('Placement.try() keeps the holders equal to those of holdersOf(), whether a trial is kept or undone', async () => {
+  await fc.assert(
     fc.property(
       arbitraryServers({ maxServers: 8, maxDataCentres: 2 }),
       counts,

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { murmur3 } from './hash.ts';
 
@@ -16,8 +16,8 @@ describe('murmur3', () => {
     expect(murmur3(utf8.encode(text))).toBe(expected);
   });
 
-  it('gives a uint32 that depends on nothing but the bytes', () => {
-    fc.assert(
+  it('gives a uint32 that depends on nothing but the bytes', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 40 }), fc.nat(7), (bytes, offset) => {
         const shifted = new Uint8Array(bytes.length + offset);
         shifted.set(bytes, offset);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { arbitraryServers, numbered } from '../testing/server-arbitraries.test.ts';
 import { PreferenceLists } from './preference-lists.ts';
@@ -26,8 +26,8 @@ function tally(names: readonly string[]): Map<string, number> {
 }
 
 describe('a preference list', () => {
-  it('has N distinct servers, or all servers if there are fewer, and starts with the owner (Dynamo §4.3)', () => {
-    fc.assert(
+  it('has N distinct servers, or all servers if there are fewer, and starts with the owner (Dynamo §4.3)', async () => {
+    await fc.assert(
       fc.property(anyRing(), fc.integer({ min: 1, max: 6 }), (ring, copies) => {
         for (let p = 0; p < ring.partitions; p++) {
           const list = ring.preferenceLists(copies).of(p);
@@ -40,8 +40,8 @@ describe('a preference list', () => {
 
   it('uses racks evenly: no rack holds two copies more than a rack that has an unused server', {
     tags: 'thorough',
-  }, () => {
-    fc.assert(
+  }, async () => {
+    await fc.assert(
       fc.property(anyRing(), fc.integer({ min: 1, max: 6 }), (ring, copies) => {
         const sizes = tally(owning(ring).map(rackOf));
         for (let p = 0; p < ring.partitions; p++) {
@@ -57,8 +57,8 @@ describe('a preference list', () => {
     );
   });
 
-  it('follows the clockwise order of owners if there are no racks, and fallbacks() continues that order', () => {
-    fc.assert(
+  it('follows the clockwise order of owners if there are no racks, and fallbacks() continues that order', async () => {
+    await fc.assert(
       fc.property(anyRing(), fc.integer({ min: 1, max: 6 }), (ring, copies) => {
         const bare = ringOf(
           ring.servers.map(({ id, weight }) => ({ id, weight })),
@@ -73,8 +73,8 @@ describe('a preference list', () => {
     );
   });
 
-  it('counts copies in each data centre, and leaves other data centres out', () => {
-    fc.assert(
+  it('counts copies in each data centre, and leaves other data centres out', async () => {
+    await fc.assert(
       fc.property(anyRing(3), fc.integer({ min: 1, max: 3 }), fc.integer({ min: 1, max: 3 }), (ring, some, others) => {
         const lists = ring.preferenceLists({ dc0: some, dc1: others });
         const sizes = tally(owning(ring).map((server) => server.dataCentre ?? ''));

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { hashedRing } from '../hashed-ring.ts';
 import { ringOf } from '../ring-of.ts';
@@ -20,8 +20,8 @@ const rings: fc.Arbitrary<Ring> = fc.oneof(
 const tokens = fc.oneof(fc.integer({ min: 0, max: tokenCount - 1 }), fc.constantFrom(0, 1, 2 ** 31, tokenCount - 1));
 
 describe('Ring', () => {
-  it('rangeOf() returns adjacent ranges that cover every token once', () => {
-    fc.assert(
+  it('rangeOf() returns adjacent ranges that cover every token once', async () => {
+    await fc.assert(
       fc.property(rings, (ring) => {
         let width = 0;
         for (let p = 0; p < ring.partitions; p++) {
@@ -34,8 +34,8 @@ describe('Ring', () => {
     );
   });
 
-  it('partitionOf() returns the partition whose range contains the token', () => {
-    fc.assert(
+  it('partitionOf() returns the partition whose range contains the token', async () => {
+    await fc.assert(
       fc.property(rings, tokens, (ring, token) => {
         const partition = ring.partitionOf(token);
         expect(rangeContains(ring.rangeOf(partition), token)).toBe(true);

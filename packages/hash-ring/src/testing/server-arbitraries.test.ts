@@ -1,5 +1,5 @@
 /** Generates servers for property tests. A failing case shrinks towards a few equal servers without racks. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { Server } from '../ring/server.ts';
 
 export interface ServersShape {

@@ -36,8 +36,7 @@ export type NodeExit =
   | { readonly how: 'signal'; readonly signal: NodeJS.Signals; readonly message?: string };
 
 type NodeMessage =
-  | { readonly type: 'listening' | 'ready' | 'left' }
-  | { readonly type: 'failed'; readonly message: string };
+  { readonly type: 'listening' | 'ready' | 'left' } | { readonly type: 'failed'; readonly message: string };
 
 const longestTail = 4096;
 

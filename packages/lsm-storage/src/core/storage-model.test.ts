@@ -4,7 +4,7 @@
  * blocks, groups and tiers.
  */
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { CrashableFileSystem } from '../contract/index.ts';
 import { ZstdCodec } from '../node/index.ts';
@@ -22,7 +22,7 @@ describe('the engine compared with a sorted-map model', () => {
   it('gives the same answers for any sequence of operations', { timeout: soak.timeout }, async () => {
     const steps = fc.array(modelStep, { maxLength: 120, size: 'max' });
     await fc.assert(
-      fc.asyncProperty(steps, modelOptions, codec, async (drawn, options, used) => {
+      fc.property(steps, modelOptions, codec, async (drawn, options, used) => {
         await new ModelPair(options, { codec: used }).run(drawn);
       }),
       { ...soak.drawn, numRuns: soak.times(100, 40) },
@@ -32,7 +32,7 @@ describe('the engine compared with a sorted-map model', () => {
   it('shows only whole batches, in order, while writes are in flight', { timeout: soak.timeout }, async () => {
     const bursts = fc.array(fc.array(fc.array(modelWrite, { maxLength: 4 }), { maxLength: 20 }), { maxLength: 6 });
     await fc.assert(
-      fc.asyncProperty(bursts, modelOptions, async (drawn, options) => {
+      fc.property(bursts, modelOptions, async (drawn, options) => {
         const clock = new ManualClock();
         const engine = await openOn(new CrashableFileSystem(), options, { clock });
         const states: ModelState[] = [new Map()];

@@ -4,8 +4,7 @@ import { AbstractChainedBatch } from 'abstract-level';
 import { type Data, ownCopy } from './data.ts';
 
 export type Operation =
-  | { readonly type: 'put'; readonly key: Data; readonly value: Data }
-  | { readonly type: 'del'; readonly key: Data };
+  { readonly type: 'put'; readonly key: Data; readonly value: Data } | { readonly type: 'del'; readonly key: Data };
 
 type Write = (operations: readonly Operation[], options: object) => Promise<void>;
 

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { compareBytes } from '../core/base/bytes.ts';
 import { keyAfter } from '../core/entries/key-ranges.ts';
@@ -17,8 +17,8 @@ function lies(candidate: Uint8Array, { gt, gte, lt, lte }: Bounds): boolean {
 }
 
 describe('keyRangeOf', () => {
-  it('converts bounds to a half-open range that holds the same keys', () => {
-    fc.assert(
+  it('converts bounds to a half-open range that holds the same keys', async () => {
+    await fc.assert(
       fc.property(bounds, key, (given, candidate) => {
         const range = keyRangeOf(given);
         const inRange =

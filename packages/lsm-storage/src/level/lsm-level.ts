@@ -237,7 +237,7 @@ export class LsmLevel<KDefault = string, VDefault = string> extends AbstractLeve
     const { engine } = this;
     const reader = new ItemReader(engine, this.#pacer, options, false, ({ key }) => key);
     try {
-      for (let left = options.limit < 0 ? Infinity : options.limit; left > 0; ) {
+      for (let left = options.limit < 0 ? Infinity : options.limit; left > 0;) {
         const keys = await reader.nextv(Math.min(left, KEYS_PER_BATCH));
         if (keys.length === 0) break;
         await engine.batch(keys.map((key) => ({ type: 'delete', key }))).catch(throwLevelError);

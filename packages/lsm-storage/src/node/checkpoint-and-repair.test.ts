@@ -177,7 +177,7 @@ describe('openStorage with readOnly', () => {
     };
     await Promise.race([begun, ended.then(() => Promise.reject(new Error('the writer ended')))]);
     // Continue until flushes and compactions have run between the opens.
-    for (let openings = 0; acknowledged < 300 || openings < 3; ) {
+    for (let openings = 0; acknowledged < 300 || openings < 3;) {
       const known = acknowledged;
       // This writer flushes every few milliseconds. A reader that is slower than that is refused.
       const engine = await openStorage(directory.path, { readOnly: true }).catch((error: Error) =>

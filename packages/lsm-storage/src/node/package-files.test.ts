@@ -36,7 +36,7 @@ it.each([
     writeFileSync(
       program,
       `const it = await import('${bundle}');
-      console.log(it.dependencyDirectory('installed'));
+      console.log(it.dependencyDirectory('installed', 'package.json'));
       try {
         console.log(it.workerEntry());
       } catch (error) {

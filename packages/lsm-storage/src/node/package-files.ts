@@ -30,16 +30,16 @@ export function workerEntry(name: 'job-worker' | 'manifest-worker' = 'job-worker
     const beside = join(dirname(here), `${name}${extension}`);
     if (isInPlace && existsSync(beside)) return beside;
   }
-  const installed = resolved(`${PACKAGE}/package.json`);
+  const installed = resolved(PACKAGE, 'package.json');
   const { version } = requireOf(installed)(installed) as { readonly version: string };
   if (version === VERSION) return join(dirname(installed), 'dist', 'node', `${name}.js`);
   const advice = `install the tarball of version ${VERSION}, or make the bundle again`;
   throw new StorageError('IO_ERROR', `the bundle has ${PACKAGE} ${VERSION}, and beside it is ${version}: ${advice}`);
 }
 
-/** The directory of a package that this one depends on. */
-export function dependencyDirectory(name: string): string {
-  return dirname(resolved(`${name}/package.json`));
+/** The directory of a dependency. @param file lies in that directory, and is exported. Default: the main file */
+export function dependencyDirectory(name: string, file?: string): string {
+  return dirname(resolved(name, file));
 }
 
 /** Creates `require` for a file. It has another name because bundlers rewrite calls of `require`. */
@@ -47,17 +47,18 @@ export function requireOf(path: string | URL): NodeJS.Require {
   return nodeModule.createRequire(path);
 }
 
-/** Resolves a name from this module or the program, directly or through the installed copy of this package. */
-function resolved(name: string): string {
+/** Resolves a package's file from this module or the program, directly or through the installed copy of this package. */
+function resolved(name: string, file: string | undefined): string {
+  const specifier = file === undefined ? name : `${name}/${file}`;
   for (const start of [...modulePaths(), process.argv[1] ?? '']) {
     // Skip evaluated code, which has a name such as `[eval]` instead of a path.
     if (!isAbsolute(start)) continue;
     const require = requireOf(start);
-    const found = resolvedFrom(require, name) ?? resolvedThrough(require, name);
+    const found = resolvedFrom(require, specifier) ?? resolvedThrough(require, specifier);
     if (found !== undefined) return found;
   }
   const advice = `install the tarball of ${PACKAGE} beside the bundle, and mark the package as external (esbuild: --external:${PACKAGE})`;
-  throw new StorageError('IO_ERROR', `${dirname(name)} is missing, and cannot be bundled: ${advice}`);
+  throw new StorageError('IO_ERROR', `${name} is missing, and cannot be bundled: ${advice}`);
 }
 
 function resolvedThrough(require: NodeJS.Require, name: string): string | undefined {

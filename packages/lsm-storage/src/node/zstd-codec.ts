@@ -17,7 +17,7 @@ let binding: typeof Zstd | undefined;
 /** Loads zstd on demand, because a static import would fail before our code could explain the cause. */
 function loadZstd(): typeof Zstd {
   if (binding !== undefined) return binding;
-  const file = join(dependencyDirectory('zstd-napi'), 'binding.js');
+  const file = join(dependencyDirectory('zstd-napi', 'package.json'), 'binding.js');
   try {
     binding = requireOf(file)(file) as typeof Zstd;
     return binding;

@@ -1,6 +1,6 @@
 /** Generates random steps for a store and its model. The weights make every kind of step frequent, in any order. */
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { StorageOptions } from '../core/index.ts';
 import type { IteratorOptions } from '../core/read/storage-iterator.ts';
 import { raw, type ModelWrite } from './model-store.ts';

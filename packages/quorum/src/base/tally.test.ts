@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { Tally, type TallyOutcome } from './tally.ts';
 
@@ -62,10 +62,10 @@ describe('Tally', () => {
     expect(tally.outcome).toBe('pending');
   });
 
-  it('matches a simple model for random sequences of acknowledgements and failures', () => {
+  it('matches a simple model for random sequences of acknowledgements and failures', async () => {
     const servers = ['a', 'b', 'c', 'd', 'e', 'f', 'g'];
     const events = fc.array(fc.tuple(fc.constantFrom(...servers, 'stranger'), fc.boolean()), { maxLength: 30 });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.integer({ min: 1, max: 7 }), fc.integer({ min: 1, max: 7 }), events, (n, needed, history) => {
         const candidates = servers.slice(0, n);
         const tally = new Tally(candidates, needed);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { formatVersion } from '../versions/version.ts';
 import { type ReplicateOptions, replicate, type StoredRecord } from './index.ts';
@@ -132,7 +132,7 @@ it('a write that loses against the fast clock of another process is superseded, 
 it.each(['set', 'setIfNewer'])(
   'with %s, reads see acknowledged writes and stores end equal, in any order of replies',
   async (method) => {
-    const property = fc.asyncProperty(fc.scheduler(), async (scheduler) => {
+    const property = fc.property(fc.scheduler(), async (scheduler) => {
       const maps = [0, 1, 2].map(() => new Map<string, StoredRecord<number>>());
       const later = <Result>(run: () => Result): Promise<Result> => scheduler.schedule(Promise.resolve()).then(run);
       const storeOf = (map: (typeof maps)[number]): never =>

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { HintLedger } from './hint-ledger.ts';
 
@@ -20,7 +20,7 @@ describe('HintLedger', () => {
     expect(['a', 'b'].map((owner) => ledger.admit(owner, 1000, 0, 0))).toEqual(['full', 'admitted']);
   });
 
-  it('reports the same totals as a plain list of hints, after random additions, removals and clears', () => {
+  it('reports the same totals as a plain list of hints, after random additions, removals and clears', async () => {
     const step = fc.record({
       type: fc.constantFrom('add', 'add', 'remove', 'clear'),
       owner: fc.constantFrom('a', 'b'),
@@ -28,7 +28,7 @@ describe('HintLedger', () => {
       bytes: fc.integer({ min: 1, max: 300 }),
       writtenMs: fc.nat({ max: 100_000 }),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
         const ledger = new HintLedger(limits);
         let kept: (typeof steps)[number][] = [];

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { HintWindow } from './hint-window.ts';
 
@@ -73,13 +73,13 @@ describe('HintWindow', () => {
     expect([window.mayStart(1, now + 249), window.mayStart(1, now + 250)]).toEqual([false, true]);
   });
 
-  it('never exceeds maxInFlight, and exceeds maxBytes only for a single hint', () => {
+  it('never exceeds maxInFlight, and exceeds maxBytes only for a single hint', async () => {
     const event = fc.record({
       bytes: fc.integer({ min: 1, max: 2000 }),
       end: fc.constantFrom('none', 'success', 'failure'),
       latencyMs: fc.nat({ max: 50 }),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.constantFrom(1, 2, 8), fc.array(event, { maxLength: 200 }), (maxInFlight, events) => {
         const window = new HintWindow({ maxInFlight, maxBytes: 3000 });
         const open: number[] = [];

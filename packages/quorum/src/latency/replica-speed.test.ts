@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { chooseReplica, ReplicaSpeed } from './replica-speed.ts';
 
@@ -161,7 +161,7 @@ describe('ReplicaSpeed: when a request counts as late', () => {
     expect(speed.lateMs(undefined, 0)).toBe(6);
   });
 
-  it('under 2.5 % of the requests to healthy replicas exceed lateMs(), for different latency distributions', () => {
+  it('under 2.5 % of the requests to healthy replicas exceed lateMs(), for different latency distributions', async () => {
     const shapes = fc.constantFrom<(draw: number) => number>(
       (draw) => 1000 * draw,
       (draw) => (draw < 0.9 ? 1 : 100 * draw),
@@ -179,7 +179,7 @@ describe('ReplicaSpeed: when a request counts as late', () => {
       }
       expect(late).toBeLessThan(250);
     });
-    fc.assert(check, { seed: 1, numRuns: 12 });
+    await fc.assert(check, { seed: 1, numRuns: 12 });
   });
 });
 

@@ -1,6 +1,6 @@
 /** Checks the guarantees of N, R and W for overlapping reads and writes under random faults. */
 // @module-tag thorough
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import {
   actor,
@@ -162,12 +162,12 @@ function scenarios(holds: (quorum: { n: number; r: number; w: number }) => boole
     .map(({ quorum, script, ...rest }) => ({ ...quorum, ...rest, script: [0, ...script] }));
 }
 
-function forAll(
+async function forAll(
   arbitrary: fc.Arbitrary<Scenario>,
   check: (run: Run, scenario: Scenario) => void,
   parameters: fc.Parameters<[Scenario]> = {},
-): void {
-  fc.assert(
+): Promise<void> {
+  await fc.assert(
     fc.property(arbitrary, (scenario) => {
       check(new Run(scenario), scenario);
     }),
@@ -178,18 +178,18 @@ function forAll(
 const anyQuorum = (): boolean => true;
 
 describe('reads and writes over a network that reorders, duplicates and loses messages, and breaks links', () => {
-  it('2R > N: no read that began after another was answered returns something older', () => {
+  it('2R > N: no read that began after another was answered returns something older', async () => {
     const holds = ({ n, r }: { n: number; r: number }): boolean => 2 * r > n && r < n;
-    forAll(scenarios(holds), ({ readers }) => {
+    await forAll(scenarios(holds), ({ readers }) => {
       for (const { answers, floor } of readers) {
         for (const result of answers.filter(isHeld)) expect(isAtLeast(returned(result), floor.read)).toBe(true);
       }
     });
   });
 
-  it('R+W > N: a read that began after a write was acknowledged returns that version or a newer one', () => {
+  it('R+W > N: a read that began after a write was acknowledged returns that version or a newer one', async () => {
     const holds = ({ n, r, w }: { n: number; r: number; w: number }): boolean => r + w > n;
-    forAll(scenarios(holds), ({ readers }) => {
+    await forAll(scenarios(holds), ({ readers }) => {
       for (const { answers, floor } of readers) {
         for (const result of answers.filter(isAnswer).filter(isStrict)) {
           expect(isAtLeast(returned(result), floor.durable)).toBe(true);
@@ -198,8 +198,8 @@ describe('reads and writes over a network that reorders, duplicates and loses me
     });
   });
 
-  it('2R > N: when a read answers, N−R+1 owners hold the returned version or a newer one', () => {
-    forAll(scenarios(anyQuorum), ({ readers }, { n, r }) => {
+  it('2R > N: when a read answers, N−R+1 owners hold the returned version or a newer one', async () => {
+    await forAll(scenarios(anyQuorum), ({ readers }, { n, r }) => {
       for (const { answers, holders, plan } of readers) {
         const { outcome, receipt } = answers[0]!;
         if (outcome !== 'found') continue;
@@ -211,8 +211,8 @@ describe('reads and writes over a network that reorders, duplicates and loses me
     });
   });
 
-  it('every operation is answered exactly once, and reads return only values that were written', () => {
-    forAll(scenarios(anyQuorum), ({ readers, writers, cluster }) => {
+  it('every operation is answered exactly once, and reads return only values that were written', async () => {
+    await forAll(scenarios(anyQuorum), ({ readers, writers, cluster }) => {
       for (const { answers } of [...readers, ...writers]) expect(answers).toHaveLength(1);
       for (const result of readers.flatMap(({ answers }) => answers)) {
         if (result.outcome !== 'found') continue;
@@ -222,8 +222,8 @@ describe('reads and writes over a network that reorders, duplicates and loses me
     });
   });
 
-  it('the failure that a read reports matches the faults that occurred', () => {
-    forAll(scenarios(anyQuorum), ({ readers }, { n, r, fallbacks }) => {
+  it('the failure that a read reports matches the faults that occurred', async () => {
+    await forAll(scenarios(anyQuorum), ({ readers }, { n, r, fallbacks }) => {
       for (const { answers, unconfirmedRepairs, failures, plan } of readers) {
         const { outcome, receipt } = answers[0]!;
         expect(receipt.repairs.acknowledged).toBeLessThanOrEqual(receipt.repairs.sent);
@@ -239,8 +239,8 @@ describe('reads and writes over a network that reorders, duplicates and loses me
     });
   });
 
-  it('an applied or superseded write is durable on W servers, and a rejected write is stored nowhere', () => {
-    forAll(scenarios(anyQuorum), ({ writers, cluster }, { w }) => {
+  it('an applied or superseded write is durable on W servers, and a rejected write is stored nowhere', async () => {
+    await forAll(scenarios(anyQuorum), ({ writers, cluster }, { w }) => {
       for (const { version, outcome, receipt, reason } of writers.flatMap(({ answers }) => answers)) {
         const named = receipt.replicas.filter(({ answer }) => answer === 'applied' || answer === 'superseded');
         if (reason !== 'too-few-replicas' || outcome !== 'rejected') {
@@ -258,9 +258,9 @@ describe('reads and writes over a network that reorders, duplicates and loses me
     });
   });
 
-  it('2W > N: no write misses a newer version that was acknowledged before it began', () => {
+  it('2W > N: no write misses a newer version that was acknowledged before it began', async () => {
     const holds = ({ n, w }: { n: number; w: number }): boolean => 2 * w > n;
-    forAll(scenarios(holds), ({ writers }) => {
+    await forAll(scenarios(holds), ({ writers }) => {
       for (const { answers, floor } of writers) {
         for (const result of answers.filter(isDurable).filter(isStrict)) {
           expect(isAtLeast(result.winner ?? result.version, floor.durable)).toBe(true);
@@ -269,7 +269,7 @@ describe('reads and writes over a network that reorders, duplicates and loses me
     });
   });
 
-  it('the random schedules cover every outcome, blocking repairs, and reads that follow earlier reads and writes', () => {
+  it('the random schedules cover every outcome, blocking repairs, and reads that follow earlier reads and writes', async () => {
     const reached = new Set<string>();
     const collect = ({ readers, writers }: Run): void => {
       for (const { outcome, reason, receipt } of writers.flatMap(({ answers }) => answers)) {
@@ -288,7 +288,7 @@ describe('reads and writes over a network that reorders, duplicates and loses me
         if (floor.read !== undefined && floor.durable !== undefined) reached.add('floors');
       }
     };
-    forAll(scenarios(anyQuorum), collect, { seed: 2, numRuns: 1_000 });
+    await forAll(scenarios(anyQuorum), collect, { seed: 2, numRuns: 1_000 });
     expect([...reached].sort()).toEqual([
       'floors',
       'read absent',
@@ -314,9 +314,9 @@ describe('reads and writes over a network that reorders, duplicates and loses me
     ]);
   });
 
-  it('without faults every operation succeeds, and a read with R=N leaves all replicas equal', () => {
+  it('without faults every operation succeeds, and a read with R=N leaves all replicas equal', async () => {
     const quiet = scenarios(anyQuorum).map((scenario) => ({ ...scenario, quietAfter: 0 }));
-    forAll(quiet, ({ readers, writers, cluster }, { n }) => {
+    await forAll(quiet, ({ readers, writers, cluster }, { n }) => {
       for (const { answers } of readers) expect(isAnswer(answers[0]!)).toBe(true);
       for (const { answers } of writers) expect(isDurable(answers[0]!)).toBe(true);
       const last = new Reader(cluster, strictPlan(cluster.names, n), nothingYet);
@@ -328,8 +328,8 @@ describe('reads and writes over a network that reorders, duplicates and loses me
 });
 
 describe('hints', () => {
-  it('unless a write is rejected, every owner has the write or a hint was sent for that owner', () => {
-    forAll(scenarios(anyQuorum), ({ writers, cluster }) => {
+  it('unless a write is rejected, every owner has the write or a hint was sent for that owner', async () => {
+    await forAll(scenarios(anyQuorum), ({ writers, cluster }) => {
       for (const { answers, hints, plan } of writers) {
         const [{ outcome, version, receipt }] = answers as [WriteResult];
         if (outcome === 'rejected') {
@@ -345,8 +345,8 @@ describe('hints', () => {
     });
   });
 
-  it('are never sent twice; a fallback gets at most one before the answer; a strict write sends them only to the coordinator, afterwards', () => {
-    forAll(scenarios(anyQuorum), ({ writers, cluster }) => {
+  it('are never sent twice; a fallback gets at most one before the answer; a strict write sends them only to the coordinator, afterwards', async () => {
+    await forAll(scenarios(anyQuorum), ({ writers, cluster }) => {
       for (const { hints, plan } of writers) {
         const counted = hints.filter(({ answered, to }) => !answered && cluster.fallbacks.includes(to));
         expect(new Set(counted.map(({ to }) => to)).size).toBe(counted.length);
@@ -357,9 +357,9 @@ describe('hints', () => {
     });
   });
 
-  it('are not sent if there are no faults', () => {
+  it('are not sent if there are no faults', async () => {
     const quiet = scenarios(anyQuorum).map((scenario) => ({ ...scenario, quietAfter: 0 }));
-    forAll(quiet, ({ writers }) => {
+    await forAll(quiet, ({ writers }) => {
       for (const { hints } of writers) expect(hints).toEqual([]);
     });
   });

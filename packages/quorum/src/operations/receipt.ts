@@ -14,14 +14,7 @@ import type { Version } from '../versions/version.ts';
  * - `down`: the owner was not asked, because it was believed down.
  */
 export type ReplicaAnswerKind =
-  | 'applied'
-  | 'superseded'
-  | 'held'
-  | 'absent'
-  | 'refused'
-  | 'unreachable'
-  | 'pending'
-  | 'down';
+  'applied' | 'superseded' | 'held' | 'absent' | 'refused' | 'unreachable' | 'pending' | 'down';
 
 export interface ReplicaAnswer {
   readonly replica: string;

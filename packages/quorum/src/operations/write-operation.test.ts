@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { Version } from '../versions/version.ts';
 import { noRepairs, type ReplicaAnswerKind } from './receipt.ts';
@@ -136,12 +136,12 @@ describe('the outcome of a write (truth table)', () => {
   it.each([1, 2, 3, 4, 5, 6, 7])(
     'N=%i: every W, every multiset of answers, in random orders with duplicates',
     { tags: 'thorough' },
-    (n) => {
+    async (n) => {
       for (const [seed, answers] of multisets(n).entries()) {
         const events = answers.map((kind, index) => ({ replica: servers[index]!, kind }));
         const twice = [...events, ...events];
         const orders = fc.shuffledSubarray(twice, { minLength: n, maxLength: twice.length });
-        for (const [index, order] of fc.sample(orders, { numRuns: 4, seed }).entries()) {
+        for (const [index, order] of (await fc.sample(orders, { numRuns: 4, seed })).entries()) {
           // The random subarray may omit an answer, so each case also runs with all answers appended twice.
           const w = 1 + (index % n);
           check(n, w, order);
@@ -151,9 +151,9 @@ describe('the outcome of a write (truth table)', () => {
     },
   );
 
-  it('matches the model if a replica gives several different answers', () => {
+  it('matches the model if a replica gives several different answers', async () => {
     const event = fc.record({ replica: fc.constantFrom(...servers, 'stranger'), kind: fc.constantFrom(...kinds) });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.integer({ min: 1, max: 7 }), fc.nat(), fc.array(event, { maxLength: 24 }), (n, level, events) => {
         check(n, 1 + (level % n), events);
       }),

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { Version } from '../versions/version.ts';
 import { noOperations, type OperationMemory, recall, remember, rememberLast } from './operation-memory.ts';
@@ -46,10 +46,10 @@ describe('rememberLast', () => {
 
   it('never reports an applied operation as new, even if older members update the same memory with remember()', {
     tags: 'thorough',
-  }, () => {
+  }, async () => {
     const operation = fc.record({ ms: fc.integer({ min: 1, max: 30 }), actor: fc.constantFrom('a', 'b', 'c') });
     const turn = fc.record({ operation, isOld: fc.boolean() });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(turn, { maxLength: 60, size: 'max' }), (turns) => {
         const done = new Set<string>();
         let memory: OperationMemory<string> = noOperations;

@@ -32,8 +32,7 @@ const isByClient = ({ recent: [first] }: OperationMemory<unknown>): boolean => f
 
 /** `new`: the operation was never applied. `forgotten`: the register no longer knows whether it was. */
 export type Recollection<Result> =
-  | { readonly kind: 'done'; readonly result: Result }
-  | { readonly kind: 'new' | 'forgotten' };
+  { readonly kind: 'done'; readonly result: Result } | { readonly kind: 'new' | 'forgotten' };
 
 export function recall<Result>(memory: OperationMemory<Result>, id: Version): Recollection<Result> {
   checkVersion(id);

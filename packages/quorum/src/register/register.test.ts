@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { addOnce, type Observation, RegisterRun, type RegisterRunOptions } from '../testing/register-model.ts';
 import { type Ballot, ballotAfter, compareBallots } from './ballot.ts';
@@ -64,9 +64,9 @@ function played(seed: number, options: Partial<RegisterRunOptions>): RegisterRun
 describe('a register (CASPaxos)', () => {
   it('is linearizable under network faults, and never applies an operation twice or after reporting it unavailable', {
     tags: 'thorough',
-  }, () => {
+  }, async () => {
     let done = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(fc.integer(), voters, fc.constantFrom(0, 0.05, 0.15, 0.3), steady, (seed, sets, trouble, steady) => {
         const run = played(seed, { voters: sets, trouble, steady });
         expect(faults(run.observations)).toEqual([]);
@@ -108,11 +108,11 @@ describe('a register (CASPaxos)', () => {
 });
 
 describe('ballotAfter', () => {
-  it('returns a higher ballot, and no ballot of another proposer lies between the two', () => {
+  it('returns a higher ballot, and no ballot of another proposer lies between the two', async () => {
     const name = fc.string({ unit: fc.constantFrom('a', '1', '/', '.'), minLength: 1, maxLength: 4 });
     const rounds = (proposer: string, count: number): Ballot =>
       Array.from({ length: count }).reduce<Ballot>((ballot) => ballotAfter(ballot)!, { counter: 3, proposer });
-    fc.assert(
+    await fc.assert(
       fc.property(name, name, fc.nat(40), fc.nat(40), (mine, other, round, others) => {
         const ballot = rounds(mine, round);
         const next = ballotAfter(ballot)!;

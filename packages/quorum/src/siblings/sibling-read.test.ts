@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { Version } from '../versions/version.ts';
 import {
@@ -312,10 +312,10 @@ const scenarios = fc.integer({ min: 1, max: 5 }).chain((n) => {
 describe('reads and writes that overlap', () => {
   it('each read answers once, returns only written values, sees acknowledged writes (R+W>N), and is monotonic (2R>N)', {
     tags: 'thorough',
-  }, () => {
+  }, async () => {
     let found = 0;
     let merged = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(scenarios, (scenario) => {
         const { n, r, w } = scenario;
         const run = new Run(scenario);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { SiblingError } from '../base/errors.ts';
 import type { Version } from '../versions/version.ts';
@@ -80,8 +80,8 @@ const histories = fc.array(step, { maxLength: 25 }).map((steps) => {
 });
 
 describe('a set of siblings', () => {
-  it('holds exactly the writes that no later write has replaced: no concurrent write is lost, and no replaced write reappears', () => {
-    fc.assert(
+  it('holds exactly the writes that no later write has replaced: no concurrent write is lost, and no replaced write reappears', async () => {
+    await fc.assert(
       fc.property(histories, ({ model, sets }) => {
         for (const actor of actors) {
           expect(sets.get(actor)!.siblings.map(({ value }) => value)).toEqual(model.siblings(actor));
@@ -91,8 +91,8 @@ describe('a set of siblings', () => {
     );
   });
 
-  it('mergeSiblings() is commutative, associative and idempotent', () => {
-    fc.assert(
+  it('mergeSiblings() is commutative, associative and idempotent', async () => {
+    await fc.assert(
       fc.property(histories, ({ sets }) => {
         const [a, b, c] = actors.map((actor) => sets.get(actor)!) as [
           SiblingSet<number>,

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { QuorumError } from '../base/errors.ts';
 import { defaultMaxAheadMs, HybridLogicalClock } from './hybrid-logical-clock.ts';
@@ -43,8 +43,8 @@ describe('HybridLogicalClock.issue', () => {
     expect(clock.issue(11)).toEqual({ ms: 11, counter: 2 });
   });
 
-  it('returns a stamp above all issued and merged stamps, whatever the wall clock does, and across restarts', () => {
-    fc.assert(
+  it('returns a stamp above all issued and merged stamps, whatever the wall clock does, and across restarts', async () => {
+    await fc.assert(
       fc.property(steps, (history) => {
         let clock = new HybridLogicalClock();
         let highest = zeroStamp;
@@ -74,8 +74,8 @@ describe('HybridLogicalClock.issue', () => {
    * Kulkarni et al. 2014, theorem 2, bounds the lead over physical time. This clock may also advance a millisecond when its
    * counter runs out.
    */
-  it('never runs ahead of the highest known time, except when its counter overflows into the next millisecond', () => {
-    fc.assert(
+  it('never runs ahead of the highest known time, except when its counter overflows into the next millisecond', async () => {
+    await fc.assert(
       fc.property(steps, (history) => {
         const clock = new HybridLogicalClock();
         let highestTime = 0;
@@ -100,8 +100,8 @@ describe('HybridLogicalClock.issue', () => {
 });
 
 describe('HybridLogicalClock.merge', () => {
-  it('makes later stamps sort after the merged stamp', () => {
-    fc.assert(
+  it('makes later stamps sort after the merged stamp', async () => {
+    await fc.assert(
       fc.property(wall, stamp, wall, (before, heard, after) => {
         const clock = new HybridLogicalClock();
         const first = clock.issue(before);
@@ -173,9 +173,9 @@ describe('HybridLogicalClock.judge and HybridLogicalClock.read', () => {
   });
 
   /** After one stamp of a fast clock has been merged, clients that follow the merged clock must not be refused. */
-  it('accepts the stamps of a client that follows this clock, even after this clock has merged a stamp from far ahead', () => {
+  it('accepts the stamps of a client that follows this clock, even after this clock has merged a stamp from far ahead', async () => {
     const burst = fc.integer({ min: 1, max: 200 });
-    fc.assert(
+    await fc.assert(
       fc.property(stamp, burst, fc.array(wall, { maxLength: 20 }), (ahead, count, walls) => {
         const server = new HybridLogicalClock({ ms: far + ahead.ms, counter: ahead.counter });
         const client = new HybridLogicalClock();

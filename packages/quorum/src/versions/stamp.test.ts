@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { compareStamps, isStamp, maxStampCounter, maxStampMs, nextStamp, type Stamp, zeroStamp } from './stamp.ts';
 
@@ -12,8 +12,8 @@ function asNumber(stamp: Stamp): bigint {
 }
 
 describe('compareStamps', () => {
-  it('orders stamps like their 64-bit encodings', () => {
-    fc.assert(
+  it('orders stamps like their 64-bit encodings', async () => {
+    await fc.assert(
       fc.property(stamps, stamps, (a, b) => {
         const [x, y] = [asNumber(a), asNumber(b)];
         expect(Math.sign(compareStamps(a, b))).toBe(x < y ? -1 : x > y ? 1 : 0);
@@ -21,8 +21,8 @@ describe('compareStamps', () => {
     );
   });
 
-  it('sorts zeroStamp first', () => {
-    fc.assert(
+  it('sorts zeroStamp first', async () => {
+    await fc.assert(
       fc.property(stamps, (stamp) => {
         expect(compareStamps(zeroStamp, stamp)).toBeLessThanOrEqual(0);
       }),
@@ -31,8 +31,8 @@ describe('compareStamps', () => {
 });
 
 describe('nextStamp', () => {
-  it('adds exactly 1 to the 64-bit encoding', () => {
-    fc.assert(
+  it('adds exactly 1 to the 64-bit encoding', async () => {
+    await fc.assert(
       fc.property(stamps, (stamp) => {
         expect(asNumber(nextStamp(stamp))).toBe(asNumber(stamp) + 1n);
       }),
@@ -45,8 +45,8 @@ describe('nextStamp', () => {
 });
 
 describe('isStamp', () => {
-  it('accepts any 48-bit time with any 16-bit counter', () => {
-    fc.assert(
+  it('accepts any 48-bit time with any 16-bit counter', async () => {
+    await fc.assert(
       fc.property(stamps, (stamp) => {
         expect(isStamp(stamp)).toBe(true);
       }),

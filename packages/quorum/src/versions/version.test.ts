@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { QuorumError } from '../base/errors.ts';
 import { maxStampCounter, maxStampMs } from './stamp.ts';
@@ -27,8 +27,8 @@ const maybeVersions = fc.option(versions, { nil: undefined });
 const a: Version = { ms: 1, counter: 2, actor: '000000000000000000000000000000aa' };
 
 describe('compareVersions', () => {
-  it('is a total order: swapping the arguments flips the sign, and only identical versions are equal', () => {
-    fc.assert(
+  it('is a total order: swapping the arguments flips the sign, and only identical versions are equal', async () => {
+    await fc.assert(
       fc.property(versions, versions, (x, y) => {
         expect(Math.sign(compareVersions(x, y))).toBe(0 - Math.sign(compareVersions(y, x)));
         expect(compareVersions(x, y) === 0).toBe(formatVersion(x) === formatVersion(y));
@@ -36,8 +36,8 @@ describe('compareVersions', () => {
     );
   });
 
-  it('is transitive', () => {
-    fc.assert(
+  it('is transitive', async () => {
+    await fc.assert(
       fc.property(versions, versions, versions, (x, y, z) => {
         fc.pre(compareVersions(x, y) <= 0 && compareVersions(y, z) <= 0);
         expect(compareVersions(x, z)).toBeLessThanOrEqual(0);
@@ -53,8 +53,8 @@ describe('compareVersions', () => {
 });
 
 describe('newerOf', () => {
-  it('is commutative, associative and idempotent: replicas converge in any order of arrival', () => {
-    fc.assert(
+  it('is commutative, associative and idempotent: replicas converge in any order of arrival', async () => {
+    await fc.assert(
       fc.property(maybeVersions, maybeVersions, maybeVersions, (x, y, z) => {
         expect(newerOf(x, y)).toEqual(newerOf(y, x));
         expect(newerOf(newerOf(x, y), z)).toEqual(newerOf(x, newerOf(y, z)));
@@ -63,9 +63,9 @@ describe('newerOf', () => {
     );
   });
 
-  it('reduces a shuffled list of versions to the highest version', () => {
+  it('reduces a shuffled list of versions to the highest version', async () => {
     const histories = fc.array(versions, { minLength: 1, maxLength: 20 });
-    fc.assert(
+    await fc.assert(
       fc.property(histories, (history) => {
         expect(history.reduce(newerOf, undefined)).toEqual([...history].sort(compareVersions).at(-1));
       }),
@@ -97,16 +97,16 @@ describe('the text form of a version', () => {
     );
   });
 
-  it('round-trips through formatVersion() and parseVersion()', () => {
-    fc.assert(
+  it('round-trips through formatVersion() and parseVersion()', async () => {
+    await fc.assert(
       fc.property(versions, (version) => {
         expect(parseVersion(formatVersion(version))).toEqual(version);
       }),
     );
   });
 
-  it('sorts as the versions do', () => {
-    fc.assert(
+  it('sorts as the versions do', async () => {
+    await fc.assert(
       fc.property(versions, versions, (x, y) => {
         const [left, right] = [formatVersion(x), formatVersion(y)];
         expect(Math.sign(compareVersions(x, y))).toBe(left < right ? -1 : left > right ? 1 : 0);
@@ -133,9 +133,9 @@ describe('the text form of a version', () => {
     expect(parse).toThrow(JSON.stringify(text));
   });
 
-  it('parseVersion() accepts only text that formatVersion() would produce', () => {
+  it('parseVersion() accepts only text that formatVersion() would produce', async () => {
     const nearMisses = fc.oneof(fc.string({ maxLength: 60 }), fc.stringMatching(/^[0-9a-fA-F-]{45,53}$/));
-    fc.assert(
+    await fc.assert(
       fc.property(nearMisses, (text) => {
         let parsed: Version | undefined;
         try {
@@ -150,8 +150,8 @@ describe('the text form of a version', () => {
 });
 
 describe('isVersion', () => {
-  it('accepts every version that the text form can represent', () => {
-    fc.assert(
+  it('accepts every version that the text form can represent', async () => {
+    await fc.assert(
       fc.property(versions, (version) => {
         expect(isVersion(version)).toBe(true);
       }),

@@ -47,7 +47,7 @@ function setFields(name: 'hset' | 'hmset'): Command {
 /** A command can ask for the same value many times. @throws ReplyError if the reply would be too large */
 function limitedList<Item>(length: number, itemAt: (index: number) => Item, bytesOf: (item: Item) => number): Item[] {
   const items: Item[] = [];
-  for (let bytes = 0; items.length < length; ) {
+  for (let bytes = 0; items.length < length;) {
     const item = itemAt(items.length);
     bytes += bytesOf(item) + argumentOverhead;
     if (bytes > maxReplyBytes) throw new ReplyError(`a reply has at most ${maxReplyBytes} bytes`);

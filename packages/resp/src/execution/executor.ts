@@ -96,7 +96,7 @@ export class Executor {
       const turn = this.#semaphore.begin(queue[0]?.memory.tenant);
       const waitsSince = turn && performance.now();
       if (turn !== undefined) await turn;
-      for (let batch = this.#takeBatch(queue); batch[0] !== undefined; ) {
+      for (let batch = this.#takeBatch(queue); batch[0] !== undefined;) {
         const plans = batch.map(({ plan }) => plan);
         const { memory } = batch[0];
         try {

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { CommandTooLarge, Parser, ProtocolError } from './parser.ts';
 
@@ -24,13 +24,15 @@ const bytes = fc.uint8Array({ maxLength: 40 }).map((all) => Buffer.from(all).toS
 const commands = fc.array(fc.array(bytes, { minLength: 1, maxLength: 5 }), { maxLength: 5 });
 const sizes = fc.array(fc.integer({ min: 1, max: 30 }), { minLength: 1 });
 
-it('reads commands however they are cut into chunks', () => {
-  fc.assert(
+it('reads commands however they are cut into chunks', async () => {
+  await fc.assert(
     fc.property(commands, sizes, (all, cuts) => void expect(parse(all.map(encode).join(''), cuts)).toEqual(all)),
   );
 });
 
-it('reads damaged input the same way in any chunks, and holds no more than its limits', { tags: 'thorough' }, () => {
+it('reads damaged input the same way in any chunks, and holds no more than its limits', {
+  tags: 'thorough',
+}, async () => {
   const piece = fc.constantFrom('*', '$', '-', '\r\n', '\n', '0', '2', '99999999999', '"', "'", '\\', ' ');
   const damaged = fc.array(
     fc.oneof(
@@ -47,10 +49,10 @@ it('reads damaged input the same way in any chunks, and holds no more than its l
     expect(found).toEqual(parse(pieces.join(''), undefined, limited()));
     if (typeof found.at(-1) !== 'string') expect(parser.heldBytes).toBeLessThan(256);
   });
-  fc.assert(property, { numRuns: process.env['KV_SOAK'] === undefined ? 2000 : 200_000 });
+  await fc.assert(property, { numRuns: process.env['KV_SOAK'] === undefined ? 2000 : 200_000 });
 });
 
-it('skips the commands that are too large without holding them, and reads the others', () => {
+it('skips the commands that are too large without holding them, and reads the others', async () => {
   const limits = { commandBytes: 50, arguments: 4, lineBytes: 64 };
   const property = fc.property(commands, fc.integer({ min: 1, max: 30 }), (all, size) => {
     const parser = Object.assign(new Parser(), { limits });
@@ -71,7 +73,7 @@ it('skips the commands that are too large without holding them, and reads the ot
     expect(found).toEqual(all.map((words) => (words.length > 4 || words.join('').length > 50 ? 'too large' : words)));
     expect(parser.hasInput).toBe(false);
   });
-  fc.assert(property);
+  await fc.assert(property);
 });
 
 it.each([

@@ -1,4 +1,4 @@
-/** Lets one thread read the processor time of another. Node 20 has no call for that. */
+/** Lets one thread read the processor time of another. `worker.cpuUsage()` would wait until that thread can be interrupted. */
 import { readFileSync, readlinkSync } from 'node:fs';
 
 /** Linux reports times in these steps on all architectures that Node runs on. */

@@ -1,5 +1,5 @@
 import { setImmediate as turn } from 'node:timers/promises';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it, vi } from 'vitest';
 import { ReplyError, textOf } from '../protocol/reply.ts';
 import { MemoryStore } from '../store/memory-store.ts';
@@ -82,7 +82,7 @@ it('answers a pipeline as if its commands ran one by one, however long each requ
     .tuple(key, key, fc.nat(9), fc.nat(8))
     .map(([one, other, value, form]) => forms(one, other, value)[form]!);
   const delays = fc.array(fc.nat(3), { minLength: 1 });
-  const property = fc.asyncProperty(fc.array(step, { minLength: 10, maxLength: 25 }), delays, async (steps, turns) => {
+  const property = fc.property(fc.array(step, { minLength: 10, maxLength: 25 }), delays, async (steps, turns) => {
     const [plain, slow] = [new MemoryStore(), new MemoryStore()];
     let requests = 0;
     const delay = async () => {

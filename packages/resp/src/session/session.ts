@@ -108,7 +108,7 @@ export class Session {
       // Without an end or an error, it was the host that closed the socket.
       this.#isStopped ||= !this.#hasInputEnded;
       socket.off('data', receive);
-      for (let chunk: unknown; (chunk = socket.read()) !== null; ) receive(chunk as Buffer);
+      for (let chunk: unknown; (chunk = socket.read()) !== null;) receive(chunk as Buffer);
       this.#hasClosed = true;
       this.#outbox.discard();
       this.#hurry?.();

@@ -28,8 +28,7 @@ export interface Script {
 
 /** A key and what it holds. The value is a string: a view of bytes would take its whole buffer to the other thread. */
 export type KeyCopy =
-  | readonly [key: string]
-  | readonly [key: string, value: string, contentType: string, deadline: number | undefined];
+  readonly [key: string] | readonly [key: string, value: string, contentType: string, deadline: number | undefined];
 
 /** Calls that run in their order. Each sees the writes of those before it. */
 export interface ScriptTask {

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { bulk, open } from '../testing/open-session.ts';
 import { Glob } from './glob.ts';
@@ -37,10 +37,10 @@ async function turnsOf(work: Promise<unknown>): Promise<number> {
 }
 
 describe('Glob', () => {
-  it('matches() agrees with a slow matcher, also for segments of several words', () => {
+  it('matches() agrees with a slow matcher, also for segments of several words', async () => {
     const plain = fc.constantFrom(...(Object.keys(tokens) as Token[]).filter((token) => token !== '*'));
     const segments = fc.array(fc.array(plain, { maxLength: 70, size: 'max' }), { minLength: 1, maxLength: 4 });
-    const property = fc.property(segments, fc.infiniteStream(fc.nat(1000)), (parts, numbers) => {
+    const property = fc.property(segments, fc.iterator(fc.nat(1000)), (parts, numbers) => {
       const draw = (): number => numbers.next().value as number;
       const pattern = parts.flatMap((part, index): Token[] => (index === 0 ? part : ['*', ...part]));
       const example = (token: Token): string =>
@@ -51,7 +51,7 @@ describe('Glob', () => {
         expect(glob.matches(each), each).toBe(matchesSlowly(pattern, each));
       }
     });
-    fc.assert(property);
+    await fc.assert(property);
   });
 
   it.each([
@@ -68,7 +68,7 @@ describe('Glob', () => {
     expect(new Glob(pattern).matches(text)).toBe(expected);
   });
 
-  it('matches() accepts the union of the ranges of a class, also if they overlap', () => {
+  it('matches() accepts the union of the ranges of a class, also if they overlap', async () => {
     const code = fc.constantFrom(0, 1, 97, 98, 99, 127, 128, 254, 255);
     const all = [...Array(256).keys()];
     const property = fc.property(fc.array(fc.tuple(code, code)), fc.boolean(), (ranges, isNegated) => {
@@ -79,7 +79,7 @@ describe('Glob', () => {
       const accepted = all.filter((each) => glob.matches(String.fromCharCode(each)));
       expect(accepted).toEqual(all.filter((each) => isListed(each) !== isNegated));
     });
-    fc.assert(property);
+    await fc.assert(property);
   });
 
   it('prefix ends before the first special character', () => {

@@ -101,7 +101,7 @@ export class Glob {
     let at = first.to;
     for (const segment of this.#middle) {
       const matched = new Array<number>(((segment.to - 1) >> 5) - (segment.from >> 5) + 1).fill(0);
-      for (let found = -1; found < 0; ) {
+      for (let found = -1; found < 0;) {
         if (at === end) return false;
         const until = Math.min(end, at + charactersPerSearch);
         found = this.#search(segment, matched, text, at, until);

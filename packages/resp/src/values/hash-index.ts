@@ -35,7 +35,7 @@ export class HashIndex {
     if (bytes[0] !== openingBrace || !isUtf8(bytes)) return undefined;
     const starts = [1];
     const hashes: number[] = [];
-    for (let start = 1; start < bytes.length; ) {
+    for (let start = 1; start < bytes.length;) {
       const nameEnd = endOfString(bytes, start);
       const end = bytes[nameEnd] === colon ? endOfString(bytes, nameEnd + 1) : -1;
       if (bytes[end] !== (end === bytes.length - 1 ? closingBrace : comma)) return undefined;

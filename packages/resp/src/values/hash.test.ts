@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { textOf } from '../protocol/reply.ts';
 import type { Entry } from '../store/store.ts';
@@ -36,7 +36,7 @@ it.each([
 ] as const)(
   'keeps every entry that comes of %s as it was made, and knows its size, whichever is used next',
   { tags: 'thorough' },
-  (_, first) => {
+  async (_, first) => {
     const step = fc.record({
       back: fc.nat(3),
       changes: fc.array(fc.tuple(text, fc.option(text, { nil: undefined })), { maxLength: 3 }),
@@ -67,7 +67,7 @@ it.each([
         expect(new Map(new Hash(structuredClone(entry)).pairs())).toEqual(fields);
       }
     });
-    fc.assert(property, { numRuns: 100, seed: 1 });
+    await fc.assert(property, { numRuns: 100, seed: 1 });
   },
 );
 
@@ -88,7 +88,7 @@ it('reads and changes one field of a large hash without decoding or encoding the
   expect(found).toEqual([20_000, 'new', '\xff19999', undefined]);
 });
 
-it('reads a large value of another client as JSON.parse does', () => {
+it('reads a large value of another client as JSON.parse does', async () => {
   const piece = fc.constantFrom(
     '"a":"1"',
     '"a":"2"',
@@ -115,5 +115,5 @@ it('reads a large value of another client as JSON.parse does', () => {
       expect([read().size, fields.map((field) => read().get(field))]).toEqual([fields.length, Object.values(object)]);
     },
   );
-  fc.assert(property, { numRuns: 500, seed: 1 });
+  await fc.assert(property, { numRuns: 500, seed: 1 });
 });

@@ -26,15 +26,7 @@ export interface TellerDependencies {
  * it. `rewrite`, `get` and `increment` are requests for a single key.
  */
 export type BankOperation =
-  | 'audit'
-  | 'transfer'
-  | 'count'
-  | 'lease'
-  | 'keep'
-  | 'look'
-  | 'rewrite'
-  | 'get'
-  | 'increment';
+  'audit' | 'transfer' | 'count' | 'lease' | 'keep' | 'look' | 'rewrite' | 'get' | 'increment';
 
 const mix: readonly BankOperation[] = [
   ...(['transfer', 'transfer', 'transfer', 'audit', 'audit', 'count', 'count'] as const),

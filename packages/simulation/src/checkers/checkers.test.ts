@@ -4,7 +4,7 @@
  */
 import type { Version } from '@kv/quorum';
 import { describe, expect, it } from 'vitest';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { History, ReadRecord, StoredCopy, WriteRecord } from '../history/history.ts';
 import { AcceptorMemory } from './acceptor-memory.ts';
 import { checkHistory } from './check-history.ts';
@@ -94,8 +94,8 @@ function legalHistory(list: readonly Step[]): History {
 }
 
 describe('legal histories', () => {
-  it('are found legal by every checker, whatever their operations overlapped', () => {
-    fc.assert(
+  it('are found legal by every checker, whatever their operations overlapped', async () => {
+    await fc.assert(
       fc.property(steps, (list) => {
         const legal = legalHistory(list);
         const last = legal.writes.at(-1)?.version;
@@ -109,8 +109,8 @@ describe('legal histories', () => {
     );
   });
 
-  it('are found illegal once a read is made to return an older state than it must', () => {
-    fc.assert(
+  it('are found illegal once a read is made to return an older state than it must', async () => {
+    await fc.assert(
       fc.property(steps, fc.nat(), (list, pick) => {
         const legal = legalHistory(list);
         const settled = legal.reads.filter((candidate) => {
@@ -300,9 +300,9 @@ describe('convergence', () => {
 });
 
 describe('ReplicaMemory', () => {
-  it('finds a replica that holds less than it held, and forgives what comes out of order elsewhere', () => {
+  it('finds a replica that holds less than it held, and forgives what comes out of order elsewhere', async () => {
     const versions = fc.array(fc.integer({ min: 0, max: 5 }), { minLength: 1, maxLength: 8 });
-    fc.assert(
+    await fc.assert(
       fc.property(versions, (list) => {
         const memory = new ReplicaMemory();
         const claims = list.map((ms) => (ms === 0 ? undefined : versionAt(ms)));

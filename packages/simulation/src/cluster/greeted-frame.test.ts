@@ -1,7 +1,7 @@
 import { encodeFrame, type Hello } from '@kv/wire';
 import { anyClusterId } from '@kv/wire/internal';
 import { describe, expect, it } from 'vitest';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { fingerprint, uniqueValue } from '../history/fingerprint.ts';
 import { decodeGreeting, encodeGreeting, frameIn } from './greeted-frame.ts';
 
@@ -19,8 +19,8 @@ const hello: Hello = {
 };
 
 describe('a greeted frame', () => {
-  it('carries the hello and the frame', () => {
-    fc.assert(
+  it('carries the hello and the frame', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 50 }), (frame) => {
         const greeted = Uint8Array.of(...encodeGreeting(hello), ...frame);
         expect(decodeGreeting(greeted)).toEqual(hello);

@@ -11,8 +11,7 @@ import { SeededRandom } from '../world/kernel/seeded-random.ts';
  * - `spread`: every machine has its own data centre, so every quorum needs a long round trip.
  */
 export type Layout =
-  | { readonly kind: 'one-centre' }
-  | { readonly kind: 'two-centres' | 'spread'; readonly oneWayMs: number };
+  { readonly kind: 'one-centre' } | { readonly kind: 'two-centres' | 'spread'; readonly oneWayMs: number };
 
 export type Fault =
   | { readonly kind: 'pauses'; readonly pauseMs: number; readonly everyMs: number }

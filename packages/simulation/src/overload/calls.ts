@@ -34,16 +34,7 @@ export function failureOf(error: unknown, isRead: boolean): Pick<Call, 'outcome'
  * - `idle`, `overloaded`: in the scenario `recovery`, a backlog beside a few requests, and beside a crowd.
  */
 export type PhaseName =
-  | 'best'
-  | 'before'
-  | 'cause'
-  | 'drain'
-  | 'recovery'
-  | 'after'
-  | 'order'
-  | 'hot-key'
-  | 'idle'
-  | 'overloaded';
+  'best' | 'before' | 'cause' | 'drain' | 'recovery' | 'after' | 'order' | 'hot-key' | 'idle' | 'overloaded';
 
 export interface Span {
   readonly name: PhaseName;

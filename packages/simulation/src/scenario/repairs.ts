@@ -42,7 +42,7 @@ export class Repairs {
     if (nodes.some(({ isOut, machine }) => isOut || machine.disk.wiped)) return;
     const cuts = (): number => nodes.reduce((sum, { node }) => sum + (node?.counters.lossesCutOut ?? 0), 0);
     const stuck = (): SimulatedNode | undefined => nodes.find(({ filesToCut }) => filesToCut > 0);
-    for (let before = -1; stuck() !== undefined && cuts() > before; ) {
+    for (let before = -1; stuck() !== undefined && cuts() > before;) {
       before = cuts();
       await this.#world.run(limits.cutOut, () => stuck() === undefined);
     }

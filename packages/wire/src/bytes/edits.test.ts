@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { applyEdits, editsBetween } from './edits.ts';
 import { WireError } from './errors.ts';
@@ -7,12 +7,12 @@ const none = new Uint8Array(0);
 /** Few different values, so that the bytes repeat themselves. */
 const repetitive = fc.uint8Array({ max: 2, maxLength: 400, size: 'max' });
 const anyBytes = fc.oneof(repetitive, fc.uint8Array({ maxLength: 400, size: 'max' }));
-const noise = (length: number, seed: number): number[] =>
-  fc.sample(fc.nat({ max: 255 }), { numRuns: length, seed, unbiased: true });
+const noise = (length: number, seed: number): Promise<number[]> =>
+  fc.sample(fc.noBias(fc.nat({ max: 255 })), { numRuns: length, seed });
 
-it('gives the result back, whatever was cut, moved or inserted', () => {
+it('gives the result back, whatever was cut, moved or inserted', async () => {
   const piece = fc.oneof(fc.tuple(fc.nat({ max: 400 }), fc.nat({ max: 100 })), anyBytes);
-  fc.assert(
+  await fc.assert(
     fc.property(anyBytes, fc.array(piece), (base, pieces) => {
       const result = Uint8Array.from(
         pieces.flatMap((each) => [...(Array.isArray(each) ? base.subarray(each[0], each[0] + each[1]) : each)]),
@@ -24,8 +24,8 @@ it('gives the result back, whatever was cut, moved or inserted', () => {
   );
 });
 
-it('takes a few bytes for each change, however long the base is', () => {
-  const base = noise(50_000, 1);
+it('takes a few bytes for each change, however long the base is', async () => {
+  const base = await noise(50_000, 1);
   const result = base
     .with(100, 255 - base[100]!)
     .toSpliced(20_000, 5000)
@@ -33,8 +33,9 @@ it('takes a few bytes for each change, however long the base is', () => {
   expect(editsBetween(Uint8Array.from(base), Uint8Array.from(result)).length).toBeLessThan(25);
 });
 
-it('writes new bytes once, however often the result repeats them', () => {
-  const result = Uint8Array.from(Array.from({ length: 100 }, () => noise(100, 2)).flat());
+it('writes new bytes once, however often the result repeats them', async () => {
+  const part = await noise(100, 2);
+  const result = Uint8Array.from(Array.from({ length: 100 }, () => part).flat());
   expect(editsBetween(none, result).length).toBeLessThan(110);
 });
 

@@ -58,7 +58,7 @@ export function editsBetween(base: Uint8Array, result: Uint8Array): Uint8Array {
     for (const byte of bytes.subarray(done, end)) edits.push(byte);
   };
 
-  for (let at = done; at < bytes.length; ) {
+  for (let at = done; at < bytes.length;) {
     let copy = shift === 0 ? undefined : better(undefined, at, at - shift);
     let from = (copy?.length ?? 0) < longEnough ? places.latestLike(at) : -1;
     for (let tries = 0; from >= 0 && tries < maxTries && (copy?.length ?? 0) < longEnough; tries += 1) {
@@ -105,7 +105,7 @@ export function applyEdits(base: Uint8Array, edits: Uint8Array, length: number):
     const distance = source % 2 === 0 ? shift : (source - 1) / 2;
     if (distance < 1 || distance > at) throw malformed(`needed a copy from 1 to ${at} bytes back, got ${distance}`);
     // A copy that overlaps its source repeats it.
-    for (const from = at - distance; at < end; ) {
+    for (const from = at - distance; at < end;) {
       const count = Math.min(end - at, at - from);
       bytes.copyWithin(at, from, from + count);
       at += count;

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { Outbox } from '../connection/outbox.ts';
 import { encodeFrame, encodeTraced } from '../frames/frame.ts';
@@ -28,10 +28,10 @@ describe('a pool of frames', () => {
     expect([...given].filter(() => given.has(pool.take(2 ** 20).buffer)).length).toBeLessThanOrEqual(16);
   });
 
-  it('leaves every frame as it is until its socket has written it', () => {
+  it('leaves every frame as it is until its socket has written it', async () => {
     const step = fc.oneof(fc.record({ to: fc.nat(1), bytes: fc.nat(6000) }), fc.constantFrom('turn', 'written'));
     const header = { operationId: 1, epoch: 1, keyspaceId: 1, deadlineMs: 0, stamp: { ms: 0, counter: 0 } };
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 60, size: 'max' }), (steps) => {
         const pool = new FramePool();
         const due = { turn: [] as (() => void)[], written: [] as (() => void)[] };

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { hash128Hex } from './hash128.ts';
 
@@ -14,8 +14,8 @@ describe('hash128', () => {
     expect(hash128Hex(bytesOf(text))).toBe(hex);
   });
 
-  it('tells inputs apart that differ in one bit, in length, or by zeros at their end', () => {
-    fc.assert(
+  it('tells inputs apart that differ in one bit, in length, or by zeros at their end', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ minLength: 1, maxLength: 80 }), fc.nat(), (bytes, seed) => {
         const bit = seed % (8 * bytes.length);
         const flipped = bytes.with(bit >> 3, bytes[bit >> 3]! ^ (1 << (bit & 7)));

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { encodeFrame } from '../frames/frame.ts';
 import { encodeLinkAck, linkAckModulus, LinkAckReader } from './link-ack.ts';
@@ -9,10 +9,10 @@ it('an acknowledgement is a u32 with the highest bit set', () => {
   expect([...encodeLinkAck(0x01020304)]).toEqual([0x81, 2, 3, 4]);
 });
 
-it('the reader separates acknowledgements from frames, wherever the chunks end', () => {
+it('the reader separates acknowledgements from frames, wherever the chunks end', async () => {
   const frame = fc.uint8Array().map((bytes) => encodeFrame(header, { type: 'padding', bytes }));
   const items = fc.array(fc.oneof(fc.nat(linkAckModulus - 1), frame));
-  fc.assert(
+  await fc.assert(
     fc.property(items, fc.integer({ min: 1, max: 50 }), (sent, chunkBytes) => {
       const stream = Uint8Array.from(
         sent.flatMap((item) => [...(typeof item === 'number' ? encodeLinkAck(item) : item)]),

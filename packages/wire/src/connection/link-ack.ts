@@ -22,7 +22,7 @@ export class LinkAckReader {
 
   /** Calls both functions in the order of the stream. `passFrames` gets all other bytes, in pieces. */
   push(chunk: Uint8Array, acknowledged: (count: number) => void, passFrames: (bytes: Uint8Array) => void): void {
-    for (let at = 0; at < chunk.length; ) {
+    for (let at = 0; at < chunk.length;) {
       const piece = chunk.subarray(at, at + (this.#frameBytes || lengthFieldBytes - this.#held));
       at += piece.length;
       if (this.#frameBytes > 0) {

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { negotiate, type Offer } from '../index.ts';
 
@@ -40,7 +40,7 @@ describe('negotiate', () => {
     expect(negotiate(mine, theirs)).toStrictEqual({ protocol: 1, features: 0x80000004, codecs: [0, 1] });
   });
 
-  it('comes to the same at both ends', () => {
+  it('comes to the same at both ends', async () => {
     const u8 = fc.nat({ max: 255 });
     const offer = fc.record({
       lowestProtocol: fc.nat({ max: 3 }),
@@ -48,7 +48,7 @@ describe('negotiate', () => {
       features: fc.nat({ max: 0xffffffff }),
       codecs: fc.array(u8, { maxLength: 16 }),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(offer, offer, (a, b) => {
         expect(negotiate(a, b)).toStrictEqual(negotiate(b, a));
       }),

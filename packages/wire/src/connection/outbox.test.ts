@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { Outbox } from '../index.ts';
 
@@ -50,7 +50,7 @@ describe('Outbox', () => {
     expect(calls).toEqual(['cork', 'write', 'write', 'write', 'uncork']);
   });
 
-  it('keeps every byte and the order', () => {
+  it('keeps every byte and the order', async () => {
     const lengths = fc.array(fc.oneof(fc.nat(200), fc.integer({ min: 16_000, max: 17_000 })), { maxLength: 12 });
     const check = (sent: readonly number[]): void => {
       writes = [];
@@ -59,7 +59,7 @@ describe('Outbox', () => {
       endTurn();
       expect(Buffer.compare(Buffer.concat(writes.map(({ bytes }) => bytes)), Buffer.concat(frames))).toBe(0);
     };
-    fc.assert(fc.property(lengths, check), { seed: 1 });
+    await fc.assert(fc.property(lengths, check), { seed: 1 });
   });
 
   it('says of each frame that it has left, once all of its turn have', () => {

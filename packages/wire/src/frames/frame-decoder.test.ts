@@ -1,6 +1,6 @@
 import { deepStrictEqual } from 'node:assert/strict';
 import { describe, expect, it } from 'vitest';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { decodeFrame, encodeFrame, type Frame, FrameDecoder, type FrameHeader, type Message } from '../index.ts';
 import { header, message } from '../testing/arbitraries.test.ts';
 
@@ -25,9 +25,9 @@ function write(bytes: number): Uint8Array {
 }
 
 describe('FrameDecoder', () => {
-  it('finds the same frames wherever the stream is cut, byte by byte included', () => {
+  it('finds the same frames wherever the stream is cut, byte by byte included', async () => {
     const frames = fc.array(fc.record({ header, message }, { noNullPrototype: true }), { maxLength: 5 });
-    fc.assert(
+    await fc.assert(
       fc.property(frames, fc.array(fc.nat(), { maxLength: 12 }), fc.boolean(), (sent, places, everywhere) => {
         const stream = new Uint8Array(Buffer.concat(sent.map((frame) => encodeFrame(frame.header, frame.message))));
         const cuts = everywhere && stream.length < 3000 ? [...stream.keys()] : places;

@@ -1,7 +1,8 @@
 // @module-tag thorough
 import { deepStrictEqual } from 'node:assert/strict';
 import { describe, expect, it } from 'vitest';
-import fc, { type Arbitrary } from 'fast-check';
+import * as fc from 'fast-check';
+import type { Arbitrary } from 'fast-check';
 import { decodeFrame, encodeFrame, type FrameHeader, type Message } from '../index.ts';
 import type { MessageType } from '../internal.ts';
 import { header, messages } from '../testing/arbitraries.test.ts';
@@ -45,8 +46,8 @@ function bodyOf(message: Message): string {
 }
 
 describe('every message', () => {
-  it.each(Object.keys(messages) as MessageType[])('%s comes back as it was sent', (type) => {
-    fc.assert(
+  it.each(Object.keys(messages) as MessageType[])('%s comes back as it was sent', async (type) => {
+    await fc.assert(
       fc.property(header, messages[type] as Arbitrary<Message>, (frameHeader, message) => {
         deepStrictEqual(decodeFrame(encodeFrame(frameHeader, message)), { header: frameHeader, message });
       }),

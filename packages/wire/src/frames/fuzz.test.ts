@@ -1,5 +1,6 @@
 /** Bytes from strangers: whatever they are, decoding gives a value or a WireError, and takes memory in proportion. */
-import fc, { type Arbitrary } from 'fast-check';
+import * as fc from 'fast-check';
+import type { Arbitrary } from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import {
   decodeFrame,
@@ -71,11 +72,11 @@ function tally(outcomes: Iterable<string>): Map<string, number> {
 }
 
 describe('hostile bytes', () => {
-  it('damaged frames of every type: 600 cases each', { tags: 'thorough' }, () => {
+  it('damaged frames of every type: 600 cases each', { tags: 'thorough' }, async () => {
     const random = seeded(1);
     const outcomes: string[] = [];
     for (const arbitrary of Object.values(messages) as Arbitrary<Message>[]) {
-      const frames = fc.sample(fc.tuple(header, arbitrary), { numRuns: 20, seed: 7 });
+      const frames = await fc.sample(fc.tuple(header, arbitrary), { numRuns: 20, seed: 7 });
       for (const [frameHeader, message] of frames) {
         const frame = encodeFrame(frameHeader, message);
         for (let copy = 0; copy < 30; copy += 1) outcomes.push(outcomeOf(damage(frame, random)));

@@ -1,16 +1,17 @@
-import fc, { type Arbitrary } from 'fast-check';
+import * as fc from 'fast-check';
+import type { Arbitrary } from 'fast-check';
 import { expect, it } from 'vitest';
 import { encodeFrame, type FrameHeader, type Message } from '../index.ts';
 import { messages } from '../testing/arbitraries.test.ts';
 
 const plain: FrameHeader = { operationId: 0, epoch: 0, keyspaceId: 0, deadlineMs: 0, stamp: { ms: 0, counter: 0 } };
 
-it('the codes of the message types never change', () => {
-  const codes = Object.entries<Arbitrary<Message>>(messages).map(([type, arbitrary]) => {
-    const [message] = fc.sample(arbitrary, 1);
+it('the codes of the message types never change', async () => {
+  const codes = Object.entries<Arbitrary<Message>>(messages).map(async ([type, arbitrary]) => {
+    const [message] = await fc.sample(arbitrary, { numRuns: 1 });
     return [type, message === undefined ? undefined : encodeFrame(plain, message)[4]];
   });
-  expect(Object.fromEntries(codes)).toStrictEqual({
+  expect(Object.fromEntries(await Promise.all(codes))).toStrictEqual({
     hello: 1,
     error: 2,
     'gossip-syn': 10,

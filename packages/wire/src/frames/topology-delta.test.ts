@@ -1,14 +1,14 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import type { TopologyState } from '../messages/topology.ts';
 import { topologyState } from '../testing/arbitraries.test.ts';
 import { encodeTopologyRecord } from '../records/node-records.ts';
 import { applyDelta, deltaBetween, encodeTopology, topologyRecordOf } from './topology-delta.ts';
 
-const [one, other] = fc.sample(topologyState, { numRuns: 2, seed: 1 }) as [TopologyState, TopologyState];
+const [one, other] = (await fc.sample(topologyState, { numRuns: 2, seed: 1 })) as [TopologyState, TopologyState];
 
-it('gives any topology back, from any base or from none', () => {
-  fc.assert(
+it('gives any topology back, from any base or from none', async () => {
+  await fc.assert(
     fc.property(fc.option(topologyState, { nil: undefined }), topologyState, (before, after) => {
       const base = before && encodeTopology(before);
       expect(applyDelta(deltaBetween(base, encodeTopology(after)), () => base)?.state).toEqual(after);
@@ -31,11 +31,11 @@ it('refuses a delta that gives other bytes than it names, or more than a frame c
   expect(apply({ length: 2 ** 32 - 1 })).toThrow('at most');
 });
 
-it('reuses the bytes for a copy of a topology, but not for a changed one', () => {
-  const [state] = fc.sample(
+it('reuses the bytes for a copy of a topology, but not for a changed one', async () => {
+  const [state] = (await fc.sample(
     topologyState.filter(({ keyspaces }) => keyspaces.length > 0),
     { numRuns: 1, seed: 1 },
-  ) as [TopologyState];
+  )) as [TopologyState];
   const withKeyspaces = (changed: object) => ({
     ...state,
     keyspaces: state.keyspaces.map((each) => ({ ...each, ...changed })),

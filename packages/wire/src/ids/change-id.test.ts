@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { changeIdAt, changeIdMs } from './change-id.ts';
 
@@ -14,8 +14,8 @@ describe('the id of a change', () => {
     expect(id).toBe('017f22e2-79b0-7cc3-98c4-dc0c0c07398f');
   });
 
-  it('tells its time, and is in the order of times', () => {
-    fc.assert(
+  it('tells its time, and is in the order of times', async () => {
+    await fc.assert(
       fc.property(ms, digits, ms, digits, (a, someDigits, b, otherDigits) => {
         const [one, other] = [changeIdAt(a, someDigits), changeIdAt(b, otherDigits)];
         expect([changeIdMs(one), changeIdMs(other)]).toEqual([a, b]);

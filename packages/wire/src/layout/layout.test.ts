@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { utf8Length } from '../bytes/utf8.ts';
 import { uuidFromBytes, uuidToBytes } from '../ids/uuid.ts';
@@ -14,9 +14,9 @@ describe('layouts', () => {
     [u32, 4, 2n ** 32n],
     [u48, 6, 2n ** 48n],
     [u64, 8, 2n ** 53n],
-  ])('integers are big endian (%#)', (layout, size, limit) => {
+  ])('integers are big endian (%#)', async (layout, size, limit) => {
     const value = fc.oneof(fc.bigInt({ min: 0n, max: limit - 1n }), fc.constantFrom(0n, limit - 1n, limit / 2n));
-    fc.assert(
+    await fc.assert(
       fc.property(value, (integer) => {
         const bytes = encode(layout, Number(integer));
         expect(Buffer.from(bytes).toString('hex')).toBe(integer.toString(16).padStart(2 * size, '0'));
@@ -25,8 +25,8 @@ describe('layouts', () => {
     );
   });
 
-  it('texts are the UTF-8 that every other encoder makes', () => {
-    fc.assert(
+  it('texts are the UTF-8 that every other encoder makes', async () => {
+    await fc.assert(
       fc.property(fc.string({ unit: 'binary', maxLength: 60 }), (value) => {
         expect(utf8Length(value)).toBe(Buffer.byteLength(value));
         expect(Buffer.from(encode(text(240), value).subarray(2)).toString()).toBe(value);

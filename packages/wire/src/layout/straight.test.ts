@@ -1,7 +1,8 @@
 /** Codecs that are written out do what their layouts say, whatever comes: the same bytes, values and refusals. */
 import { deepStrictEqual } from 'node:assert/strict';
 import { describe, expect, it } from 'vitest';
-import fc, { type Arbitrary } from 'fast-check';
+import * as fc from 'fast-check';
+import type { Arbitrary } from 'fast-check';
 import * as any from '../testing/arbitraries.test.ts';
 import { atomicState as anyAtomicState } from '../testing/atomic-arbitraries.test.ts';
 import { ByteReader } from '../bytes/byte-reader.ts';
@@ -93,26 +94,26 @@ function spoilt(value: unknown, picks: readonly number[], oddity: unknown): unkn
 describe.each(cases)('%s', (_, { specification, codec }, values) => {
   const options = { seed: 1, numRuns: 60 };
 
-  it('has the same bytes, and is read back from them', () => {
+  it('has the same bytes, and is read back from them', async () => {
     const check = (value: unknown): void => {
       const bytes = bytesBy(codec, value);
       deepStrictEqual(bytes, bytesBy(specification, value));
       if (bytes === refused) throw new Error('refused');
       deepStrictEqual(valueBy(codec, bytes), [value, 0]);
     };
-    fc.assert(fc.property(values, check), options);
+    await fc.assert(fc.property(values, check), options);
   });
 
-  it('is refused alike where a part of it is odd', { tags: 'thorough' }, () => {
+  it('is refused alike where a part of it is odd', { tags: 'thorough' }, async () => {
     const check = (value: unknown, picks: readonly number[], oddity: unknown): void => {
       const odd = spoilt(value, picks, oddity);
       deepStrictEqual(bytesBy(codec, odd), bytesBy(specification, odd));
     };
     const picks = fc.array(fc.nat(40), { minLength: 4, maxLength: 4 });
-    fc.assert(fc.property(values, picks, fc.constantFrom(...oddities), check), { ...options, numRuns: 200 });
+    await fc.assert(fc.property(values, picks, fc.constantFrom(...oddities), check), { ...options, numRuns: 200 });
   });
 
-  it('is read or refused alike where its bytes are cut or changed', { tags: 'thorough' }, () => {
+  it('is read or refused alike where its bytes are cut or changed', { tags: 'thorough' }, async () => {
     const check = (value: unknown, place: number, byte: number): void => {
       const bytes = bytesBy(specification, value) as Uint8Array;
       const at = place % bytes.length;
@@ -121,7 +122,7 @@ describe.each(cases)('%s', (_, { specification, codec }, values) => {
       }
     };
     const byte = fc.oneof(fc.nat(4), fc.nat(255));
-    fc.assert(fc.property(values, fc.nat(), byte, check), { ...options, numRuns: 200 });
+    await fc.assert(fc.property(values, fc.nat(), byte, check), { ...options, numRuns: 200 });
   });
 });
 

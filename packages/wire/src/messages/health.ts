@@ -50,11 +50,7 @@ interface Padding {
 
 /** A member answers a ping at once, without its disk. */
 export type HealthMessage =
-  | HealthReport
-  | BrokenLinksReport
-  | Padding
-  | { readonly type: 'ping' }
-  | { readonly type: 'pong' };
+  HealthReport | BrokenLinksReport | Padding | { readonly type: 'ping' } | { readonly type: 'pong' };
 
 const problem = choice<HealthProblem>({
   'cannot-sync': 1,

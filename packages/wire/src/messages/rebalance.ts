@@ -122,13 +122,7 @@ export interface MoveReport {
 }
 
 export type RebalanceMessage =
-  | ChangeLogPage
-  | ChangeLogRead
-  | CopyRange
-  | CopiedRange
-  | HandOver
-  | HandedOver
-  | MovesTold;
+  ChangeLogPage | ChangeLogRead | CopyRange | CopiedRange | HandOver | HandedOver | MovesTold;
 
 /** The most keys in a page of a change log. */
 export const maxChangedKeys = 1024;

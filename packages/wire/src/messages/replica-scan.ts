@@ -100,13 +100,7 @@ export interface ScanValuesReply {
 }
 
 export type ReplicaScanMessage =
-  | ReplicaScan
-  | ReplicaScanReply
-  | GroupScan
-  | GroupCompare
-  | GroupCompareReply
-  | ScanValues
-  | ScanValuesReply;
+  ReplicaScan | ReplicaScanReply | GroupScan | GroupCompare | GroupCompareReply | ScanValues | ScanValuesReply;
 
 const group = { partition: u16, others: list(u16, maxGroupPartitions - 1) };
 

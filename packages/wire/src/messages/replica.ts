@@ -92,14 +92,7 @@ export interface RangeDirty {
 }
 
 export type ReplicaMessage =
-  | ReplicaWrite
-  | ReplicaWriteReply
-  | ReplicaRead
-  | ReplicaReadReply
-  | RelayedWrite
-  | HintWrite
-  | HintRead
-  | RangeDirty;
+  ReplicaWrite | ReplicaWriteReply | ReplicaRead | ReplicaReadReply | RelayedWrite | HintWrite | HintRead | RangeDirty;
 
 const background = trailing(boolean);
 

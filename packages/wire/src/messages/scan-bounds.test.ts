@@ -1,11 +1,11 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { narrowBounds } from './scan-bounds.ts';
 
 const prefix = new Uint8Array(0);
 
 describe('narrowBounds', () => {
-  it('selects exactly the keys that satisfy all limits', () => {
+  it('selects exactly the keys that satisfy all limits', async () => {
     const key = fc
       .array(fc.constantFrom(0, 1, 255), { minLength: 1, maxLength: 3 })
       .map((bytes) => Uint8Array.from(bytes));
@@ -15,7 +15,7 @@ describe('narrowBounds', () => {
       (!gte || Buffer.compare(tested, gte) >= 0) &&
       (!lt || Buffer.compare(tested, lt) < 0) &&
       (!lte || Buffer.compare(tested, lte) <= 0);
-    fc.assert(
+    await fc.assert(
       fc.property(limits, limits, key, (first, second, tested) => {
         const narrowed = narrowBounds(narrowBounds({ prefix }, first), second);
         expect(satisfies(tested, { ...narrowed })).toBe(satisfies(tested, first) && satisfies(tested, second));

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { decodeScanCursor, encodeScanCursor, scanFilter, WireError } from '../index.ts';
 import { key } from '../testing/arbitraries.test.ts';
@@ -10,8 +10,8 @@ const place = { keyspaceId: u32, filter: u32, partition: fc.nat({ max: 0xffff })
 const cursor = fc.oneof(fc.record(place, plain), fc.record({ ...place, after: key }, plain));
 
 describe('a scan cursor', () => {
-  it('comes back as it was made', () => {
-    fc.assert(
+  it('comes back as it was made', async () => {
+    await fc.assert(
       fc.property(cursor, (made) => {
         expect(decodeScanCursor(encodeScanCursor(made))).toStrictEqual(made);
       }),
@@ -30,12 +30,12 @@ describe('a scan cursor', () => {
     expect(scanFilter({ prefix: bytesOf('12345'), lt: bytesOf('9') })).toBe(0x700ff692);
   });
 
-  it('is refused when any byte of it differs, when it is cut or longer, or something else', () => {
+  it('is refused when any byte of it differs, when it is cut or longer, or something else', async () => {
     const refused = (bytes: Uint8Array): void => {
       expect(() => decodeScanCursor(bytes)).toThrow(WireError);
     };
     const numRuns = 300;
-    fc.assert(
+    await fc.assert(
       fc.property(cursor, fc.nat(), fc.integer({ min: 1, max: 255 }), (made, at, change) => {
         const bytes = encodeScanCursor(made);
         const index = at % bytes.length;
@@ -45,7 +45,7 @@ describe('a scan cursor', () => {
       }),
       { numRuns },
     );
-    fc.assert(fc.property(fc.uint8Array({ maxLength: 5000 }), refused), { numRuns });
+    await fc.assert(fc.property(fc.uint8Array({ maxLength: 5000 }), refused), { numRuns });
   });
 });
 

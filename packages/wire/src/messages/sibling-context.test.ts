@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { decodeContext, encodeContext, WireError } from '../index.ts';
 import { maxContextActors, maxContextBytes } from '../internal.ts';
@@ -22,8 +22,8 @@ function refusalOf(action: () => unknown): WireError {
 }
 
 describe('a context', () => {
-  it('comes back as it was given, whatever the order of its actors', () => {
-    fc.assert(
+  it('comes back as it was given, whatever the order of its actors', async () => {
+    await fc.assert(
       fc.property(context, keyspaceId, key, (given, id, of) => {
         const bytes = encodeContext(given, id, of);
         expect(bytes.length).toBeLessThanOrEqual(maxContextBytes);

@@ -89,7 +89,7 @@ export const topologyParts: Layout<TopologyParts> = {
   },
   read(reader) {
     const value: { [Name in KnownName]?: unknown } & { unknownParts?: EncodedPart[] } = {};
-    for (let before = 0; reader.remaining > 0; ) {
+    for (let before = 0; reader.remaining > 0;) {
       const tag = reader.u8();
       if (tag <= before) throw malformed(`needed parts in the order of their tags, got ${tag} behind ${before}`);
       before = tag;

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { decodeIdentity, encodeIdentity, type Identity } from '../index.ts';
 import { uuid } from '../testing/arbitraries.test.ts';
@@ -18,9 +18,9 @@ function altered(field: string, value?: unknown): string {
 }
 
 describe('identity file', () => {
-  it('comes back as it was written', () => {
+  it('comes back as it was written', async () => {
     const any = fc.record({ clusterId: uuid, nodeId: uuid, generation: fc.maxSafeNat() }, { noNullPrototype: true });
-    fc.assert(
+    await fc.assert(
       fc.property(any, (written) => {
         expect(decodeIdentity(encodeIdentity(written))).toStrictEqual(written);
       }),

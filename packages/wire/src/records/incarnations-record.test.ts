@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { WireError } from '../index.ts';
 import { decodeIncarnationsRecord, encodeIncarnationsRecord } from '../internal.ts';
@@ -11,8 +11,8 @@ const record = fc.record(
 );
 
 describe('a record of incarnations', () => {
-  it('comes back as it was stored', () => {
-    fc.assert(
+  it('comes back as it was stored', async () => {
+    await fc.assert(
       fc.property(record, (each) => {
         expect(decodeIncarnationsRecord(encodeIncarnationsRecord(each))).toStrictEqual(each);
       }),

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { WireError } from '../index.ts';
 import { decodeLossRecord, encodeLossRecord, maxLostRanges } from '../internal.ts';
@@ -10,8 +10,8 @@ const record = fc.record(
 );
 
 describe('a loss record', () => {
-  it('comes back as it was stored', () => {
-    fc.assert(
+  it('comes back as it was stored', async () => {
+    await fc.assert(
       fc.property(record, (each) => {
         expect(decodeLossRecord(encodeLossRecord(each))).toStrictEqual(each);
       }),

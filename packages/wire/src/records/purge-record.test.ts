@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { WireError } from '../index.ts';
 import { decodePurgeRecord, encodePurgeRecord } from '../internal.ts';
@@ -7,8 +7,8 @@ import { stamp } from '../testing/arbitraries.test.ts';
 const record = fc.record({ watermark: stamp, sealed: stamp, hintsSealed: stamp }, { noNullPrototype: true });
 
 describe('a purge record', () => {
-  it('comes back as it was stored', () => {
-    fc.assert(
+  it('comes back as it was stored', async () => {
+    await fc.assert(
       fc.property(record, (each) => {
         expect(decodePurgeRecord(encodePurgeRecord(each))).toStrictEqual(each);
       }),

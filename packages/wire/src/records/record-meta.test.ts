@@ -1,6 +1,6 @@
 import { compareVersions } from '@kv/quorum';
 import { describe, expect, it } from 'vitest';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { compareMetaVersions, decodeRecordMeta, encodeRecordMeta, type RecordMeta, versionOfMeta } from '../index.ts';
 import {
   compareMetas,
@@ -21,8 +21,8 @@ import { metaWithVersion } from './record-meta.ts';
 
 const sample = { ms: 0x010203040506, counter: 0x0708, actor: '000102030405060708090a0b0c0d0e0f' };
 describe('record meta', () => {
-  it('comes back as it was stored, within the 255 bytes of the storage engine', () => {
-    fc.assert(
+  it('comes back as it was stored, within the 255 bytes of the storage engine', async () => {
+    await fc.assert(
       fc.property(meta, (record) => {
         const bytes = encodeRecordMeta(record);
         expect(bytes.length).toBeLessThanOrEqual(maxMetaBytes);
@@ -38,8 +38,8 @@ describe('record meta', () => {
     );
   });
 
-  it('takes another version, and keeps its other fields', () => {
-    fc.assert(
+  it('takes another version, and keeps its other fields', async () => {
+    await fc.assert(
       fc.property(meta, version, (record, other) => {
         const bytes = encodeRecordMeta(record);
         expect(decodeRecordMeta(metaWithVersion(bytes, other))).toStrictEqual({ ...record, version: other });
@@ -48,12 +48,12 @@ describe('record meta', () => {
     );
   });
 
-  it('is known from other bytes without decoding it', () => {
+  it('is known from other bytes without decoding it', async () => {
     const spoilt = fc.oneof(
       fc.record({ cut: fc.nat({ max: 40 }) }),
       fc.record({ at: fc.nat({ max: 60 }), to: fc.integer({ min: 0, max: 255 }) }),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(meta, spoilt, (record, change) => {
         const whole = encodeRecordMeta(record);
         const bytes = 'cut' in change ? whole.subarray(0, -change.cut || undefined) : Uint8Array.from(whole);
@@ -66,14 +66,14 @@ describe('record meta', () => {
     );
   });
 
-  it('orders bytes as versions are ordered, whatever the kind', () => {
+  it('orders bytes as versions are ordered, whatever the kind', async () => {
     const close = fc.record({
       ms: fc.constantFrom(0, 0xff, 0x100, 2 ** 47, 2 ** 48 - 1),
       counter: fc.constantFrom(0, 0xff, 0x100, 0xffff),
       actor: fc.constantFrom('00'.repeat(16), `${'00'.repeat(15)}ff`, `ff${'00'.repeat(15)}`),
     });
     const any = fc.oneof(close, version);
-    fc.assert(
+    await fc.assert(
       fc.property(any, any, meta, meta, (a, b, left, right) => {
         const bytes = compareMetaVersions(
           encodeRecordMeta({ ...left, version: a }),
@@ -140,14 +140,14 @@ describe('record meta', () => {
     expect(() => encodeRecordMeta({ ...set, digest: 'ab' })).toThrow('record.digest: needed');
   });
 
-  it('takes of two deadlines for one write the earlier for newer, and any for newer than none; trees count them alike', () => {
+  it('takes of two deadlines for one write the earlier for newer, and any for newer than none; trees count them alike', async () => {
     const value = { kind: 'value', codec: 0, rawLength: 1, contentType: '' } as const;
     const deadline = fc.oneof(fc.maxSafeNat(), fc.constantFrom(undefined, Number.MAX_SAFE_INTEGER));
     const versions = fc.constantFrom(sample, { ...sample, counter: 0x0709 });
     const encoded = fc
       .tuple(versions, deadline)
       .map(([version, at]) => encodeRecordMeta({ ...value, version, ...(at !== undefined && { deadline: at }) }));
-    fc.assert(
+    await fc.assert(
       fc.property(encoded, encoded, (a, b) => {
         const order = Math.sign(compareMetas(a, b));
         const earlier =

@@ -1,6 +1,6 @@
 import { compareBallots } from '@kv/quorum';
 import { describe, expect, it } from 'vitest';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { ByteReader } from '../bytes/byte-reader.ts';
 import {
   type AtomicState,
@@ -74,8 +74,8 @@ const meta: fc.Arbitrary<RegisterMeta> = fc.record(
 );
 
 describe('the state of an acceptor at rest', () => {
-  it('comes back as it was stored, within the 255 bytes of the storage engine, its version where every kind has it', () => {
-    fc.assert(
+  it('comes back as it was stored, within the 255 bytes of the storage engine, its version where every kind has it', async () => {
+    await fc.assert(
       fc.property(meta, registerValue, (state, content) => {
         const bytes = encodeRegisterMeta(state);
         expect(bytes.length).toBeLessThanOrEqual(maxMetaBytes);
@@ -131,15 +131,15 @@ describe('the state of an acceptor at rest', () => {
     expect([acceptedBytesIn(long), acceptedBytesIn(promise)]).toEqual([bytesOfBallot(accepted), undefined]);
   });
 
-  it('acceptedBytesIn returns the bytes of the accepted ballot', () => {
-    fc.assert(
+  it('acceptedBytesIn returns the bytes of the accepted ballot', async () => {
+    await fc.assert(
       fc.property(meta, (state) => {
         expect(acceptedBytesIn(encodeRegisterMeta(state))).toEqual(state.accepted && bytesOfBallot(state.accepted));
       }),
     );
   });
 
-  it('is refused without a look into it where it could not be read', () => {
+  it('is refused without a look into it where it could not be read', async () => {
     const refuses = (read: (from: ByteReader) => unknown, bytes: Uint8Array): boolean => {
       try {
         read(new ByteReader(bytes));
@@ -150,7 +150,7 @@ describe('the state of an acceptor at rest', () => {
     };
     const byte = fc.oneof(fc.nat(4), fc.nat(255));
     let refused = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(registerValue, fc.nat(), byte, (content, place, changed) => {
         const bytes = encodeRegisterValue(content);
         const at = place % bytes.length;
@@ -211,13 +211,13 @@ describe('a register with an atomic state', () => {
 });
 
 describe('a ballot as trees count it', () => {
-  it('has the order of ballots', () => {
+  it('has the order of ballots', async () => {
     const close = fc.record({
       counter: fc.constantFrom(0, 1, 255, 256, 2 ** 32, Number.MAX_SAFE_INTEGER),
       proposer: fc.constantFrom('', 'a', 'ab', 'b', 'a/1', 'a/10'),
     });
     const any = fc.oneof(close, ballot);
-    fc.assert(
+    await fc.assert(
       fc.property(any, any, (a, b) => {
         const order = Buffer.compare(bytesOfBallot(a), bytesOfBallot(b));
         expect(Math.sign(order)).toBe(Math.sign(compareBallots(a, b)));

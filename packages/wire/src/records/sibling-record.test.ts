@@ -1,6 +1,6 @@
 import { type Context, mergeSiblings, noSiblings, type SiblingSet, writeSibling } from '@kv/quorum';
 import { describe, expect, it } from 'vitest';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { decodeRecordMeta, decodeSiblings, encodeSiblings, type SiblingValue, WireError } from '../index.ts';
 import { deadlineOfMeta, versionBytesOfMeta } from '../internal.ts';
 import { version } from '../testing/arbitraries.test.ts';
@@ -49,8 +49,8 @@ const sets = fc.array(step, { minLength: 2, maxLength: 20 }).map((steps) => {
 describe('a record of siblings', () => {
   it('comes back as it was stored; equal sets are equal bytes, and different ones never look equal', {
     tags: 'thorough',
-  }, () => {
-    fc.assert(
+  }, async () => {
+    await fc.assert(
       fc.property(sets, ([a, b]) => {
         const records = [a, b].map(encodeSiblings);
         expect(records.map(decodeSiblings)).toEqual([a, b]);

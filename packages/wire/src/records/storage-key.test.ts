@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import {
   acceptorRange,
@@ -40,8 +40,8 @@ function compare(a: Uint8Array, b: Uint8Array): number {
 }
 
 describe('data keys', () => {
-  it('come back as they were made', () => {
-    fc.assert(
+  it('come back as they were made', async () => {
+    await fc.assert(
       fc.property(partition, keyspaceId, key, (p, k, user) => {
         const decoded = decodeDataKey(encodeDataKey(p, k, user));
         expect({ ...decoded, key: Buffer.from(decoded.key) }).toStrictEqual({
@@ -53,8 +53,8 @@ describe('data keys', () => {
     );
   });
 
-  it('are in byte order by partition, then keyspace, then key', () => {
-    fc.assert(
+  it('are in byte order by partition, then keyspace, then key', async () => {
+    await fc.assert(
       fc.property(partition, partition, keyspaceId, keyspaceId, key, key, (p, q, k, l, a, b) => {
         const expected = Math.sign(p - q) || Math.sign(k - l) || compare(a, b);
         expect(compare(encodeDataKey(p, k, a), encodeDataKey(q, l, b))).toBe(expected);
@@ -62,8 +62,8 @@ describe('data keys', () => {
     );
   });
 
-  it('lie in the range of their partition and keyspace, and in no other', () => {
-    fc.assert(
+  it('lie in the range of their partition and keyspace, and in no other', async () => {
+    await fc.assert(
       fc.property(partition, partition, keyspaceId, keyspaceId, key, (p, q, k, l, user) => {
         const { gte, lt } = dataRange(q, l);
         const storageKey = encodeDataKey(p, k, user);
@@ -127,8 +127,8 @@ describe('data keys', () => {
 describe('the keys of hints', () => {
   const place = fc.record({ partition, keyspaceId, intendedOwner: uuid });
 
-  it('come back as they were made, and are no data keys', () => {
-    fc.assert(
+  it('come back as they were made, and are no data keys', async () => {
+    await fc.assert(
       fc.property(place, key, (range, user) => {
         const storageKey = encodeHintKey({ ...range, key: user });
         const decoded = decodeHintKey(storageKey);
@@ -139,8 +139,8 @@ describe('the keys of hints', () => {
     );
   });
 
-  it('lie in the range of their partition, keyspace and owner, and in no other', () => {
-    fc.assert(
+  it('lie in the range of their partition, keyspace and owner, and in no other', async () => {
+    await fc.assert(
       fc.property(place, place, key, fc.boolean(), (at, other, user, same) => {
         const { gte, lt } = hintRange(same ? at : other);
         const storageKey = encodeHintKey({ ...at, key: user });
@@ -189,8 +189,8 @@ describe('the key of a record of an incoming range', () => {
 });
 
 describe('the key of a purge record', () => {
-  it('comes back as it was made, lies among those of its keyspace, and has frozen bytes', () => {
-    fc.assert(
+  it('comes back as it was made, lies among those of its keyspace, and has frozen bytes', async () => {
+    await fc.assert(
       fc.property(fc.nat({ max: 0x1ff }), keyspaceId, (p, k) => {
         const storageKey = encodePurgeKey(p, k);
         expect(decodePurgeKey(storageKey)).toStrictEqual({ partition: p, keyspaceId: k });

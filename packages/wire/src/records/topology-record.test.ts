@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import {
   decodeTopologyRecord,
@@ -12,17 +12,17 @@ import { decodeTopologyAcceptor, encodeTopologyAcceptor, vacant } from '../inter
 import { ballot, topologyState } from '../testing/arbitraries.test.ts';
 
 describe('the topology at rest', () => {
-  it('comes back as it was stored', () => {
-    fc.assert(
+  it('comes back as it was stored', async () => {
+    await fc.assert(
       fc.property(topologyState, (state) => {
         expect(decodeTopologyRecord(encodeTopologyRecord(state))).toStrictEqual(state);
       }),
     );
   });
 
-  it('and the acceptor of a voter, with and without a promise and a value', () => {
+  it('and the acceptor of a voter, with and without a promise and a value', async () => {
     const accepted = fc.record({ ballot, value: topologyState }, { noNullPrototype: true });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.option(ballot, { nil: undefined }), fc.option(accepted, { nil: undefined }), (promised, value) => {
         const state = { promised, accepted: value };
         expect(decodeTopologyAcceptor(encodeTopologyAcceptor(state))).toStrictEqual(state);

@@ -1,5 +1,6 @@
 /** The messages about the activity of a member, as fast-check arbitraries. */
-import fc, { type Arbitrary } from 'fast-check';
+import * as fc from 'fast-check';
+import type { Arbitrary } from 'fast-check';
 import type { ActivityReport, ActivityRequest } from '../index.ts';
 import { type HistoryReport, type HistoryRequest, maxSampledKeyBytes } from '../internal.ts';
 import { bytes, receipt, record, safe, text, u16, u32, u48, u8, uuid } from './field-arbitraries.test.ts';

@@ -1,6 +1,7 @@
 /** Every value that the formats can hold, as fast-check arbitraries. */
 import { type Ballot, consistencyLevels } from '@kv/quorum';
-import fc, { type Arbitrary } from 'fast-check';
+import * as fc from 'fast-check';
+import type { Arbitrary } from 'fast-check';
 import {
   type AccessEntry,
   type ChangeMemory,

@@ -1,5 +1,6 @@
 /** The messages of atomic changes and reads, and the atomic state of a register, as fast-check arbitraries. */
-import fc, { type Arbitrary } from 'fast-check';
+import * as fc from 'fast-check';
+import type { Arbitrary } from 'fast-check';
 import type { AtomicState } from '../index.ts';
 import { key, meta, printable, receipt, record, stamp, u48, u8, value, version } from './field-arbitraries.test.ts';
 

@@ -1,5 +1,6 @@
 /** The messages between data centres, as fast-check arbitraries. */
-import fc, { type Arbitrary } from 'fast-check';
+import * as fc from 'fast-check';
+import type { Arbitrary } from 'fast-check';
 import type { CentreMessage } from '../messages/centres.ts';
 import { record, safe } from './field-arbitraries.test.ts';
 

@@ -1,5 +1,5 @@
 /** The messages that change one strong key, as fast-check arbitraries. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { key, meta, printable, receipt, record, u32, u48, u8, value, version } from './field-arbitraries.test.ts';
 
 const finite = fc.double({ noNaN: true, noDefaultInfinity: true });

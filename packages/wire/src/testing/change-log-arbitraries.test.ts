@@ -1,5 +1,5 @@
 /** The messages of change logs, as fast-check arbitraries. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { bytes, key, record, safe, stamp, u16, u32 } from './field-arbitraries.test.ts';
 
 const cursor = record({ generation: safe, position: safe });

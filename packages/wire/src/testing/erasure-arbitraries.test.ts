@@ -1,5 +1,6 @@
 /** The messages of an erasure pass, as fast-check arbitraries. */
-import fc, { type Arbitrary } from 'fast-check';
+import * as fc from 'fast-check';
+import type { Arbitrary } from 'fast-check';
 import { type ErasureMessage, erasureSteps } from '../messages/erasure.ts';
 import { record, safe, text, u16, u48, u8, uuid } from './field-arbitraries.test.ts';
 

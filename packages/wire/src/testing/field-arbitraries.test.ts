@@ -1,6 +1,7 @@
 /** The fields that many formats share, as fast-check arbitraries. */
 import type { Receipt, ReplicaAnswer, Stamp, Version } from '@kv/quorum';
-import fc, { type Arbitrary } from 'fast-check';
+import * as fc from 'fast-check';
+import type { Arbitrary } from 'fast-check';
 import type { RecordMeta } from '../index.ts';
 
 export const safe = fc.oneof(fc.maxSafeNat(), fc.nat({ max: 1000 }), fc.constant(Number.MAX_SAFE_INTEGER));

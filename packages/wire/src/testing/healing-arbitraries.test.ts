@@ -1,5 +1,6 @@
 /** The messages of healing, as fast-check arbitraries. */
-import fc, { type Arbitrary } from 'fast-check';
+import * as fc from 'fast-check';
+import type { Arbitrary } from 'fast-check';
 import type { HealingMessage } from '../messages/healing.ts';
 import { record, safe, u16, u32, uuid } from './field-arbitraries.test.ts';
 

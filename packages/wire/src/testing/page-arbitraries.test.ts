@@ -1,5 +1,5 @@
 /** The pages of a restore, as fast-check arbitraries. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { key, meta, printable, record, u16, u32, u48, u8, value, version } from './field-arbitraries.test.ts';
 
 const pageRecord = record({ key, contentType: printable, codec: u8, rawLength: u32, value }, { deadline: u48 });

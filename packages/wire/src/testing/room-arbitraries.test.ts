@@ -1,5 +1,5 @@
 /** The messages about room on disks, as fast-check arbitraries. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { record, safe, u16, u32 } from './field-arbitraries.test.ts';
 
 const few = { maxLength: 3 };

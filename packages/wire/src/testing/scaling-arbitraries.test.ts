@@ -1,5 +1,5 @@
 /** Generators of the messages of the autoscaler. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { record, u16, u32 } from './field-arbitraries.test.ts';
 
 export const quantity = fc.double({ min: 0, max: 1e300, noNaN: true });

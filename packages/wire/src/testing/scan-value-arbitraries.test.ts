@@ -1,5 +1,5 @@
 /** The messages that fetch the values of an ordered page, as fast-check arbitraries. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { key, meta, record, u32, value } from './field-arbitraries.test.ts';
 
 const few = { maxLength: 3 };

@@ -1,5 +1,6 @@
 /** The gossip messages that carry a summary, as fast-check arbitraries. */
-import fc, { type Arbitrary } from 'fast-check';
+import * as fc from 'fast-check';
+import type { Arbitrary } from 'fast-check';
 import { record, u48, uuid } from './field-arbitraries.test.ts';
 
 const few = { maxLength: 3 };

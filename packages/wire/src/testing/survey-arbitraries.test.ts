@@ -1,5 +1,5 @@
 /** The messages of surveys, sketches and offers, as fast-check arbitraries. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { key, record, stamp, u16, u32, uuid } from './field-arbitraries.test.ts';
 
 const few = { maxLength: 3 };

@@ -1,6 +1,7 @@
 /** The messages that carry a topology as a delta, as fast-check arbitraries. */
 import type { Ballot } from '@kv/quorum';
-import fc, { type Arbitrary } from 'fast-check';
+import * as fc from 'fast-check';
+import type { Arbitrary } from 'fast-check';
 import type { Message, MessageType } from '../messages/message.ts';
 import { bytes, hexOf, record, u32, value } from './field-arbitraries.test.ts';
 

@@ -1,5 +1,6 @@
 /** The messages of watches, as fast-check arbitraries. */
-import fc, { type Arbitrary } from 'fast-check';
+import * as fc from 'fast-check';
+import type { Arbitrary } from 'fast-check';
 import { maxContextBytes } from '../internal.ts';
 import {
   bytes,

@@ -5,7 +5,7 @@
 // @module-tag thorough
 import { type Entry, KvError, type Receipt, type SetOptions, type WriteResult } from '@kv/client-sdk';
 import { formatVersion, parseVersion } from '@kv/quorum';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { checkRun } from './check-run.ts';
 import type { Answer, Intent } from './operation.ts';
@@ -82,7 +82,7 @@ async function checksOf(store: Store, steps: readonly Step[], faultFrom = Infini
 it('finds nothing wrong with a keyspace that behaves', async () => {
   const steps = fc.array(fc.constantFrom<Step>('put', 'delete', 'get'), { maxLength: 30 });
   await fc.assert(
-    fc.asyncProperty(steps, async (list) => {
+    fc.property(steps, async (list) => {
       expect(await checksOf(new Store(), list)).toEqual(new Set());
     }),
   );

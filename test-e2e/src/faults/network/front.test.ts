@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { createConnection, createServer, type Server, type Socket } from 'node:net';
 import { encodeFrame, type Hello, type Message } from '@kv/wire';
 import { anyClusterId } from '@kv/wire/internal';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { CallerReader } from './caller.ts';
 import { Front } from './front.ts';
@@ -26,9 +26,9 @@ describe('CallerReader', () => {
     ['a client', [upgrade, hello('client'), later], { type: 'client' }],
     ['a browser', [plain, later], { type: 'client' }],
     ['a stranger', [upgrade, Buffer.alloc(40, 0xff), later], { type: 'client' }],
-  ])('knows %s, wherever its chunks begin and end', (_who, parts, expected) => {
+  ])('knows %s, wherever its chunks begin and end', async (_who, parts, expected) => {
     const all = Buffer.concat(parts);
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(fc.integer({ min: 1, max: 60 }), { minLength: 1, maxLength: 60 }), (sizes) => {
         const reader = new CallerReader();
         for (let at = 0, turn = 0; at < all.length; turn += 1) {

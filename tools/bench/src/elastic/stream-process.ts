@@ -33,7 +33,7 @@ async function send({ files }: StreamJob): Promise<number> {
   let checksum = 0;
   for (const { path } of files) {
     const file = openSync(path, 'r');
-    for (let length; (length = readSync(file, buffer)) > 0; ) {
+    for (let length; (length = readSync(file, buffer)) > 0;) {
       const chunk = buffer.subarray(0, length);
       checksum = crc32(chunk, checksum);
       await new Promise((written) => socket.write(chunk, written));
@@ -49,7 +49,7 @@ async function receive({ files }: StreamJob, port: number): Promise<number> {
   let [checksum, file, left] = [0, 0, 0];
   const store = (length: number): boolean => {
     checksum = crc32(buffer.subarray(0, length), checksum);
-    for (let at = 0; at < length; ) {
+    for (let at = 0; at < length;) {
       if (left === 0) {
         const { path, bytes } = next.next().value as StreamedFile;
         [file, left] = [openSync(path, 'wx'), bytes];
@@ -71,4 +71,4 @@ process.once('disconnect', () => process.exit());
 const [job] = (await once(process, 'message')) as [StreamJob];
 const checksum = await (job.port === undefined ? send(job) : receive(job, job.port));
 const { user, system } = process.cpuUsage();
-process.send?.({ checksum, processorUs: user + system } satisfies StreamMessage, () => process.disconnect());
+process.send?.({ checksum, processorUs: user + system } satisfies StreamMessage, () => process.disconnect?.());

@@ -45,7 +45,7 @@ export async function loadKeys(
       return { type: 'put' as const, key, meta: model.meta, value: key.subarray(-first.length) };
     });
     let filled = 0;
-    for (let number = -1; (number = partitionOfNumber.indexOf(partition, number + 1)) >= 0; ) {
+    for (let number = -1; (number = partitionOfNumber.indexOf(partition, number + 1)) >= 0;) {
       numbered((puts[filled] as (typeof puts)[number]).key, number);
       filled = (filled + 1) % puts.length;
       if (filled === 0) await storage.batch(puts);

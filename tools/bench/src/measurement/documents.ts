@@ -39,7 +39,7 @@ export function makeDocument(random: Random): Buffer {
     };
   };
   const document = { url, title: text(5), status: 'open', events: [] as object[], notes: '' };
-  for (let bytes = JSON.stringify(document).length; ; ) {
+  for (let bytes = JSON.stringify(document).length; ;) {
     const event = makeEvent(document.events.length + 1);
     bytes += JSON.stringify(event).length + 1;
     if (bytes > documentBytes) break;

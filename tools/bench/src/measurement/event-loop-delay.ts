@@ -1,10 +1,10 @@
 /** How late the event loop runs its timers while something else goes on. */
-import { type IntervalHistogram, monitorEventLoopDelay } from 'node:perf_hooks';
+import { type ELDHistogram, monitorEventLoopDelay } from 'node:perf_hooks';
 
 const resolutionMs = 1;
 
 export class EventLoopDelay {
-  readonly #histogram: IntervalHistogram = monitorEventLoopDelay({ resolution: resolutionMs });
+  readonly #histogram: ELDHistogram = monitorEventLoopDelay({ resolution: resolutionMs });
 
   constructor() {
     this.#histogram.enable();

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { Histogram, type Recorded } from './histogram.ts';
 
@@ -21,8 +21,8 @@ function exactPercentile(durations: readonly number[], share: number): number {
 }
 
 describe('a histogram', () => {
-  it('is never below a percentile and at most 1/64 above it', () => {
-    fc.assert(
+  it('is never below a percentile and at most 1/64 above it', async () => {
+    await fc.assert(
       fc.property(fc.array(duration, { minLength: 1 }), fc.double({ min: 0, max: 1, noNaN: true }), (all, share) => {
         const exact = exactPercentile(all, share);
         const found = recorded(all).percentileNs(share)!;

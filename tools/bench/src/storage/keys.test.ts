@@ -1,11 +1,11 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { fillMissingKey, keyBytes, keyOf, shuffled } from './keys.ts';
 
 describe('keys', () => {
-  it('have 16 bytes and the order of their numbers, with a missing one between any two', () => {
+  it('have 16 bytes and the order of their numbers, with a missing one between any two', async () => {
     const entry = fc.integer({ min: 0, max: 2 ** 40 });
-    fc.assert(
+    await fc.assert(
       fc.property(entry, entry, (a, b) => {
         expect(keyOf(a)).toHaveLength(keyBytes);
         expect(Math.sign(Buffer.compare(keyOf(a), keyOf(b)))).toBe(Math.sign(a - b));

@@ -65,7 +65,7 @@ export async function copyCluster(endpoint: Endpoint, target: Target, options: C
   const restarts = new Map<string, number>();
   const { stopped, interrupted, returnMs = 60_000 } = options;
   let transfer: Transfer | undefined;
-  for (let asked = endpoint; ; ) {
+  for (let asked = endpoint; ;) {
     const copies = await copyAtOnce(asked, options, transfer !== undefined);
     asked = throughMembers(endpoint, copies.present);
     transfer = new Transfer(asked, target, copies, options, transfer);
@@ -123,7 +123,7 @@ async function storeCopies(
     // The files may have taken hours: another command may have used the name meanwhile.
     await checkNameIsFree(target, name);
     isWritten = true;
-    for (let members = first; ; ) {
+    for (let members = first; ;) {
       const document = { ...contents, members: members.map((member) => transfer.withVerifiedTimes(member)) };
       await writeDocument(target, name, document);
       // Until there was a description, another command may have removed files that only older backups had.

@@ -7,7 +7,7 @@ import { mkdtempSync } from 'node:fs';
 import { join } from 'node:path';
 import { connect, type KvClient } from '@kv/client-sdk';
 import { eventually, TestCluster } from '@kv/node/testing';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterEach, expect, it, vi } from 'vitest';
 import { findEndpoint } from '../../admin/endpoint.ts';
 import { useFolder } from '../../testing/backup-setup.ts';
@@ -168,7 +168,7 @@ const runs = process.env['KV_MODEL_RUNS'];
 it('each restore equals the model, or says what it lacks', { timeout: runs === undefined ? 180_000 : 0 }, async () => {
   // A sequence takes seconds, which is too long to shrink it.
   const more = runs === undefined ? {} : { numRuns: Number(runs), seed: Date.now() };
-  const property = fc.asyncProperty(fc.array(step, { minLength: 20, maxLength: 24 }), check);
+  const property = fc.property(fc.array(step, { minLength: 20, maxLength: 24 }), check);
   // This seed has both kinds of restart, and each kind of change during an outage.
-  await fc.assert(property, { seed: 5, numRuns: 1, unbiased: true, endOnFailure: true, ...more });
+  await fc.assert(property, { seed: 5, numRuns: 1, plugins: [fc.unbiased()], endOnFailure: true, ...more });
 });

@@ -104,7 +104,7 @@ export class FolderTarget implements Target {
       try {
         const { size: fileBytes } = await file.stat();
         const bytes = Buffer.allocUnsafe(Math.max(0, Math.min(length, fileBytes - position)));
-        for (let filled = 0; ; ) {
+        for (let filled = 0; ;) {
           const { bytesRead } = await file.read(bytes, filled, bytes.length - filled, position + filled);
           filled += bytesRead;
           if (bytesRead === 0 || filled === bytes.length) return { bytes: bytes.subarray(0, filled), fileBytes };

@@ -89,7 +89,7 @@ export class S3Target implements Target {
     const asked = { Bucket: this.#bucket, Prefix: prefix, Delimiter: '/' };
     const names: string[] = [];
     // The client's paginator cannot repeat one page, and writes its position into its input.
-    for (let ContinuationToken: string | undefined; ; ) {
+    for (let ContinuationToken: string | undefined; ;) {
       const next = { ...asked, ContinuationToken };
       const page = await this.#withRetries(() => this.#client.send(new this.#library.ListObjectsV2Command(next)));
       names.push(...(page.Contents ?? []).map(({ Key = '' }) => Key.slice(prefix.length)));

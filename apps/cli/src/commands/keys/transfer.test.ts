@@ -223,7 +223,7 @@ it.each([
 it('reads only as fast as it writes, and says what is certain after a write has failed', async () => {
   let [rows, writes, mostAhead] = [0, 0, 0];
   async function* endless() {
-    for (yield Buffer.from('id\n'); ; ) yield await Promise.resolve(Buffer.from(`${(rows += 1)}\n`));
+    for (yield Buffer.from('id\n'); ;) yield await Promise.resolve(Buffer.from(`${(rows += 1)}\n`));
   }
   vi.spyOn(Keyspace.prototype, 'set').mockImplementation(async (key) => {
     await new Promise(setImmediate);

@@ -58,7 +58,7 @@ export class JsonObjects implements RecordReader<TextRecord> {
 
   *read(chunk: string | undefined): Generator<TextRecord | BadLine> {
     if (chunk === undefined) return this.#checkEnd();
-    for (let at = 0; at < chunk.length; ) {
+    for (let at = 0; at < chunk.length;) {
       if (this.#depth === 0) {
         this.#firstLine = this.#line;
         if (chunk[at] !== '{' || (this.#list !== undefined && !this.#isInArray)) {

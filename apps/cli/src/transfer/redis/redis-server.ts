@@ -25,6 +25,8 @@ export class RedisServer implements Disposable {
     this.#address = address;
     this.#redis = new Redis({
       ...address.connection,
+      // Proxies and hosted services may refuse HELLO, which RESP3 needs.
+      protocol: 2,
       lazyConnect: true,
       retryStrategy: null,
       enableReadyCheck: false,

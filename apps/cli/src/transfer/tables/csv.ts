@@ -47,7 +47,7 @@ export function splitCsv(row: string, { delimiter, isSpaced }: CsvLayout): strin
   const tidy = (text: string): string => (isSpaced ? text.trim() : text);
   if (!row.includes('"')) return row.split(delimiter).map(tidy);
   const cells: string[] = [];
-  for (let at = 0; at <= row.length; ) {
+  for (let at = 0; at <= row.length;) {
     while (isSpaced && row[at] === ' ') at += 1;
     const close = row[at] === '"' ? closingQuote(row, at) : at - 1;
     if (close === undefined) return 'unclosed';

@@ -1,12 +1,12 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { applyEdit, withPlainLineEnds } from './line-ends.ts';
 
 const textOf = (...units: string[]) => fc.string({ unit: fc.constantFrom(...units) });
 const stored = textOf('a', 'b', '\n', '\r\n', '\r', '\uFEFF');
 
-it('keeps all bytes around an insertion', () => {
-  fc.assert(
+it('keeps all bytes around an insertion', async () => {
+  await fc.assert(
     fc.property(stored, stored, (before, after) => {
       const text = `${before}.${after}`;
       expect(applyEdit(text, withPlainLineEnds(text).replace('.', '.x'))).toBe(`${before}.x${after}`);
@@ -15,8 +15,8 @@ it('keeps all bytes around an insertion', () => {
   );
 });
 
-it('stores the text that the user sees', () => {
-  fc.assert(
+it('stores the text that the user sees', async () => {
+  await fc.assert(
     fc.property(stored, textOf('a', 'b', '\n'), (text, typed) => {
       expect(withPlainLineEnds(applyEdit(text, typed))).toBe(typed);
     }),

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { bytesOf } from '../../base/bytes.ts';
 import { formsOf, hexDump, indentJson, readableText, withVisibleControls } from './value-forms.ts';
@@ -36,8 +36,8 @@ describe('a value', () => {
     expect(withVisibleControls('a\0\x1b\x85\t\r\n')).toBe('a\\x00\\x1b\\x85\t\r\n');
   });
 
-  it('is indented as JSON.stringify does it', () => {
-    fc.assert(
+  it('is indented as JSON.stringify does it', async () => {
+    await fc.assert(
       fc.property(fc.jsonValue({ maxDepth: 5 }), (value) => {
         expect(indented(JSON.stringify(value))).toBe(JSON.stringify(value, undefined, 2));
       }),

@@ -3,7 +3,7 @@
 import { spawn, spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { once } from 'node:events';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { luaSamples } from '../../testing/lua-samples.ts';
 import { luaScript } from '../../testing/lua-scripts.ts';
@@ -302,7 +302,7 @@ describe.skipIf(!hasRedis)('compared with a real Redis (needs redis-server 8.4 o
     { timeout: isSoak ? 900_000 : 120_000 },
     async (protocol) => {
       const seed = isSoak ? Date.now() % 1e9 : Number(protocol);
-      const scripts = fc.sample(luaScript, { seed, numRuns: isSoak ? 10_000 : 500, unbiased: true });
+      const scripts = await fc.sample(fc.noBias(luaScript), { seed, numRuns: isSoak ? 10_000 : 500 });
       using ours = new RespClient(cluster.redisPorts[0]!);
       using theirs = new RespClient(redisPort);
       for (const client of [ours, theirs]) await client.run(`HELLO ${protocol}`);
@@ -330,7 +330,7 @@ describe.skipIf(!hasRedis)('compared with a real Redis (needs redis-server 8.4 o
       using theirs = new RespClient(redisPort);
       for (const client of [ours, theirs])
         await client.run(`HELLO ${protocol}`, ...[15, 1, 0].flatMap((number) => [`SELECT ${number}`, 'FLUSHDB']));
-      const steps = fc.sample(step, { seed, numRuns: isSoak ? 30_000 : 1500 });
+      const steps = await fc.sample(step, { seed, numRuns: isSoak ? 30_000 : 1500 });
       const differences: unknown[] = [];
       for (let at = 0; at < steps.length && differences.length < 10; at += 10) {
         // Each pipeline ends by reading the keys. It avoids three documented differences: a watch over two databases, a

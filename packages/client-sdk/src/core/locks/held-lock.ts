@@ -80,7 +80,7 @@ export class HeldLock implements Lock {
      * Undefined after a conflict, so that the version is read again: an earlier renewal may have been applied although its answer was lost.
      */
     let version: string | undefined = this.#lease.version;
-    for (let renewAt = this.#lease.renewAt; ; ) {
+    for (let renewAt = this.#lease.renewAt; ;) {
       await this.#key.pause(renewAt - clock.monotonicMs(), this.#pause.signal);
       if (signal.aborted) return;
       if (this.#pause.signal.aborted) this.#pause = new AbortController();

@@ -21,8 +21,7 @@ export type BatchOperation<Input> =
 export type BatchOptions = Omit<ReadOptions & SetOptions, 'expiresAt'>;
 
 export type BatchResult<Value> =
-  | { readonly type: 'get'; readonly entry: Entry<Value> }
-  | ({ readonly type: 'set' | 'delete' } & WriteResult);
+  { readonly type: 'get'; readonly entry: Entry<Value> } | ({ readonly type: 'set' | 'delete' } & WriteResult);
 
 const operationTypes: readonly unknown[] = ['get', 'set', 'delete'];
 

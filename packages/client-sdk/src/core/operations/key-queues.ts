@@ -340,7 +340,7 @@ export class Ticket {
   #backlogAt(first: Place): Place[] {
     const backlog: Place[] = [];
     const keyspaceId = first.ticket.#terms.change?.to.keyspaceId;
-    for (let place: Place | undefined = first; place && backlog.length <= maxSkipped; ) {
+    for (let place: Place | undefined = first; place && backlog.length <= maxSkipped;) {
       const { ticket, queue, group }: Place = place;
       const { blindKind, change }: OrderTerms = ticket.#terms;
       if (!ticket.#wait || !blindKind || group !== undefined || change?.to.keyspaceId !== keyspaceId) break;

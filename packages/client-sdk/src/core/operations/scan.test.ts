@@ -1,6 +1,6 @@
 import { encodeRecordMeta, encodeScanCursor, type Message, type Scan, scanFilter, type ScannedEntry } from '@kv/wire';
 import { beforeEach, describe, expect, it } from 'vitest';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { putVersions, writeReply } from '../../testing/fake-answers.ts';
 import { type Behaviour, FakeCluster } from '../../testing/fake-cluster.ts';
 import type { KvClient } from '../api/client.ts';
@@ -258,8 +258,8 @@ describe('a scan over several pages', () => {
 });
 
 describe('cursors and keys as text', () => {
-  it('survive a round trip, and cursors are standard base64url', () => {
-    fc.assert(
+  it('survive a round trip, and cursors are standard base64url', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ minLength: 1, maxLength: 60 }), (bytes) => {
         expect(toBase64url(bytes)).toBe(Buffer.from(bytes).toString('base64url'));
         expect(decodeCursor(toBase64url(bytes))).toEqual(bytes);

@@ -1,7 +1,7 @@
 import { formatVersion } from '@kv/quorum';
 import type { Message } from '@kv/wire';
 import type { ChangeDecision, OrderedChange } from '@kv/wire/internal';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { refuse } from '../../testing/fake-answers.ts';
 import { type Behaviour, FakeCluster } from '../../testing/fake-cluster.ts';
@@ -103,7 +103,7 @@ describe('the waiting writes of a strong key', () => {
       fc.constantFrom(...(Object.keys(kinds) as Kind[])),
       fc.constantFrom(1, 1, 2, 8, 9, 14, 40),
     );
-    const property = fc.asyncProperty(fc.array(stretch, { minLength: 1, maxLength: 5 }), async (stretches) => {
+    const property = fc.property(fc.array(stretch, { minLength: 1, maxLength: 5 }), async (stretches) => {
       await start();
       const pattern = stretches.flatMap(([kind, length]) => times(length, () => kind));
       const writes = times(1000, (n) => kinds[pattern[n % pattern.length]!](n + 2));

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { Attempts } from './attempts.ts';
 
@@ -80,8 +80,8 @@ describe('Attempts', () => {
     expect(attempts.next()).toBe('b');
   });
 
-  it('chooses the idle node with the fewest attempts, in whatever order attempts end', () => {
-    fc.assert(
+  it('chooses the idle node with the fewest attempts, in whatever order attempts end', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.nat(9), { maxLength: 60 }), fc.integer({ min: 1, max: 5 }), (turns, candidates) => {
         const names = Array.from({ length: candidates }, (_, index) => `n${index}`);
         const attempts = attemptsAt(names);

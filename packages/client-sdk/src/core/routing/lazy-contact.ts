@@ -34,7 +34,7 @@ export class LazyContact {
   async make(call: CallContext): Promise<void> {
     const { ports, seeds } = this.#dependencies;
     const question = `at ${seeds.join(', ')}`;
-    for (let last: KvError | undefined; ; ) {
+    for (let last: KvError | undefined; ;) {
       try {
         this.#attempt ??= this.#try(call).finally(() => (this.#attempt = undefined));
         return await within(call, ports, { waited: this.#attempt, question });

@@ -41,7 +41,7 @@ it('one quick answer does not bring a slow node a burst of requests', { tags: 't
   while (next < 30) await cluster.settle(put());
   for (const worksForMs of [240, 0]) {
     slow.worksForMs = worksForMs;
-    for (const before = slow.got('put').length; slow.got('put').length === before; ) await cluster.settle(put());
+    for (const before = slow.got('put').length; slow.got('put').length === before;) await cluster.settle(put());
     await cluster.settle(new Promise<void>((resume) => cluster.ports.timers.set(worksForMs, resume)));
   }
   const before = slow.got('put').length;

@@ -2,7 +2,7 @@ import { allocate, tokenOf } from '@kv/hash-ring';
 import type { Topology } from '@kv/wire';
 import { packQuorum } from '@kv/wire/internal';
 import { describe, expect, it } from 'vitest';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { Place } from './placement.ts';
 import { onRing } from './ring-placement.ts';
 import { TopologyView } from './topology-view.ts';
@@ -71,9 +71,9 @@ const members = fc
   );
 
 describe('the route of a request', () => {
-  it('begins with the replicas of its key, in the order of the ring that the nodes use', () => {
+  it('begins with the replicas of its key, in the order of the ring that the nodes use', async () => {
     const keys = fc.array(fc.uint8Array({ minLength: 1, maxLength: 20 }), { minLength: 1, maxLength: 20 });
-    fc.assert(
+    await fc.assert(
       fc.property(members, fc.integer({ min: 1, max: 5 }), keys, (all, asked, someKeys) => {
         const replicas = Math.min(asked, all.length);
         const { message, holders } = topologyOf(all, replicas);

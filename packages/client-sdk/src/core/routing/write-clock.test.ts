@@ -1,6 +1,6 @@
 import { compareVersions, formatVersion } from '@kv/quorum';
 import { describe, expect, it } from 'vitest';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { WriteClock } from './write-clock.ts';
 
 const actor = 'a'.repeat(32);
@@ -132,9 +132,9 @@ describe('WriteClock', () => {
     },
   );
 
-  it('never gives two writes the same version, however often it is set back', () => {
+  it('never gives two writes the same version, however often it is set back', async () => {
     const step = fc.constantFrom('stamp', 'refused', 'pass', 'hear');
-    fc.assert(
+    await fc.assert(
       fc.property(fc.integer({ min: -2000, max: 2000 }), fc.array(step, { maxLength: 60 }), (skewMs, steps) => {
         const { clock, pass, cluster } = machine(skewMs);
         const versions = new Set<string>();
@@ -151,9 +151,9 @@ describe('WriteClock', () => {
     );
   });
 
-  it('stamps above every earlier stamp that it heard or issued, unless that stamp was refused', () => {
+  it('stamps above every earlier stamp that it heard or issued, unless that stamp was refused', async () => {
     const heard = fc.record({ ms: fc.integer({ min: 0, max: 2e12 }), counter: fc.integer({ min: 0, max: 65_535 }) });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(fc.tuple(heard, fc.nat(5000), fc.boolean()), { minLength: 1 }), (steps) => {
         const { clock, pass } = machine(0);
         for (const [stamp, ms, refused] of steps) {

@@ -69,8 +69,7 @@ export type KvErrorCode =
   | 'REFUSED';
 
 export type Outcome<Result> =
-  | { readonly ok: true; readonly result: Result }
-  | { readonly ok: false; readonly error: KvError };
+  { readonly ok: true; readonly result: Result } | { readonly ok: false; readonly error: KvError };
 
 export interface KvErrorDetails {
   readonly outcome?: 'rejected' | 'unknown' | 'applied' | undefined;

@@ -20,8 +20,8 @@ export interface JsonFlawOptions {
 }
 
 /**
- * The most arrays and objects that may lie inside each other. `JSON.stringify` has no limit from Node 26 on. Earlier versions run out of
- * stack after about 4,000 to 6,000 levels in the main thread.
+ * The most arrays and objects that may lie inside each other. `JSON.stringify` has no limit in Node. Other runtimes may run out of
+ * stack earlier.
  */
 const maxDepth = 10_000;
 

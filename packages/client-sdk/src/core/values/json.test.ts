@@ -1,6 +1,6 @@
 import { runInNewContext } from 'node:vm';
 import { describe, expect, it, vi } from 'vitest';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { KvError } from './errors.ts';
 import { parseJson, toJson } from './json.ts';
 
@@ -141,10 +141,10 @@ describe('large numbers in parseJson', () => {
     expect(read).toBe(9007199254740993n);
   });
 
-  it('survive a round trip at any position in any value', () => {
+  it('survive a round trip at any position in any value', async () => {
     const large = fc.bigInt({ min: 2n ** 53n, max: 2n ** 200n }).chain((each) => fc.constantFrom(each, -each));
     const values = [large, fc.maxSafeInteger(), fc.string({ unit: fc.constantFrom(...'"\\ 19e-\n') })];
-    fc.assert(
+    await fc.assert(
       fc.property(fc.anything({ values }), (value) => {
         expect(parseJson(toJson(value, { bigint: true }), { bigint: true })).toEqual(value);
       }),
@@ -162,8 +162,8 @@ describe('large numbers in parseJson', () => {
   });
 });
 
-it('every number and every JSON value survives toJson and parseJson, with and without bigint', () => {
-  fc.assert(
+it('every number and every JSON value survives toJson and parseJson, with and without bigint', async () => {
+  await fc.assert(
     fc.property(
       fc.oneof(fc.jsonValue(), fc.double({ noNaN: true, noDefaultInfinity: true }), fc.maxSafeInteger()),
       (value) => {
@@ -174,7 +174,7 @@ it('every number and every JSON value survives toJson and parseJson, with and wi
       },
     ),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.bigInt(), (value) => {
       expect(BigInt(parseJson(toJson([value], { bigint: true }), { bigint: true }) as number)).toBe(value);
     }),

@@ -59,9 +59,4 @@ type IsMethod<Value> = [Value] extends [never]
       : false;
 type AnyFunction = (...values: never[]) => unknown;
 type Refused =
-  | Bytes
-  | AnyFunction
-  | symbol
-  | ReadonlyMap<unknown, unknown>
-  | ReadonlySet<unknown>
-  | PromiseLike<unknown>;
+  Bytes | AnyFunction | symbol | ReadonlyMap<unknown, unknown> | ReadonlySet<unknown> | PromiseLike<unknown>;

@@ -1,6 +1,6 @@
 import { runInNewContext } from 'node:vm';
 import { describe, expect, it } from 'vitest';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { KvError } from './errors.ts';
 import { encodeKey } from './key.ts';
 import { decodeValue, encodeValue } from './value.ts';
@@ -38,8 +38,8 @@ describe('values', () => {
     expect(decodeValue(contentType, bytes)).toEqual(value);
   });
 
-  it('survive encodeValue and decodeValue unchanged', { tags: 'thorough' }, () => {
-    fc.assert(
+  it('survive encodeValue and decodeValue unchanged', { tags: 'thorough' }, async () => {
+    await fc.assert(
       fc.property(fc.oneof(fc.jsonValue(), fc.string({ unit: 'binary' }), fc.uint8Array()), (value) => {
         const { contentType, bytes } = encodeValue(value);
         expect(decodeValue(contentType, bytes)).toEqual(value);
@@ -121,9 +121,9 @@ describe('keys', () => {
     for (const key of ['\ud83d', 'a\udc4d', '\udc4d\ud83d']) expect(codeOf(() => encodeKey(key))).toBe('KEY_INVALID');
   });
 
-  it('that differ as text also differ as bytes', () => {
+  it('that differ as text also differ as bytes', async () => {
     const text = fc.string({ unit: 'binary', minLength: 1 });
-    fc.assert(
+    await fc.assert(
       fc.property(text, text, (a, b) => {
         expect(a === b).toBe(Buffer.compare(encodeKey(a), encodeKey(b)) === 0);
       }),

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { VirtualTime } from '../../testing/virtual-time.ts';
 import { clockAlarm, ClockOffsets, clockSampleKeptMs } from './clock-offsets.ts';
@@ -38,10 +38,10 @@ describe('an offset', () => {
     ]);
   });
 
-  it('contains the true offset, whichever direction was delayed', () => {
+  it('contains the true offset, whichever direction was delayed', async () => {
     const delays = fc.record({ out: fc.nat({ max: 3000 }), back: fc.nat({ max: 3000 }) });
     const samples = fc.array(fc.record({ delays, pauseMs: fc.nat({ max: 5000 }) }), { minLength: 1, maxLength: 10 });
-    fc.assert(
+    await fc.assert(
       fc.property(samples, fc.integer({ min: -60_000, max: 60_000 }), (heard, aheadMs) => {
         const offsets = offsetsAmong('a');
         for (const { delays, pauseMs } of heard) {
@@ -235,9 +235,9 @@ describe('the corrected clock', () => {
   });
 
   /** The model: sort all clocks, counting unsampled ones as the local one, and take the middle one nearest to that. */
-  it('is the median of all clocks, and never beyond any', () => {
+  it('is the median of all clocks, and never beyond any', async () => {
     const others = fc.array(fc.option(fc.integer({ min: -5000, max: 5000 }), { nil: undefined }), { maxLength: 8 });
-    fc.assert(
+    await fc.assert(
       fc.property(others, fc.nat({ max: 30 }), (aheads, roundTripMs) => {
         const names = aheads.map((_, index) => `member ${index}`);
         const offsets = offsetsAmong(...names);

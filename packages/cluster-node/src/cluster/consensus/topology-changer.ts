@@ -62,9 +62,7 @@ const roundsOfChange = 16;
 
 /** `settled` means that the epoch found in the register is decided now, and the change itself is still to be made. */
 type Verdict =
-  | { readonly topology: TopologyState }
-  | { readonly settled: TopologyState }
-  | { readonly error: RequestError };
+  { readonly topology: TopologyState } | { readonly settled: TopologyState } | { readonly error: RequestError };
 
 /** Returns the topology after the change, or the same object if the change was made already. May throw a RequestError. */
 type Next = (current: TopologyState) => TopologyState;
@@ -214,7 +212,7 @@ export class TopologyChanger {
     const { follower, store } = this.#parts;
     const ask = ({ id }: TopologyMember): Promise<boolean> =>
       new Promise((done) => follower.fetchFrom(id, deadline, done));
-    for (let fetched: readonly string[] = []; ; ) {
+    for (let fetched: readonly string[] = []; ;) {
       const members = store.current.state.members.filter(({ name }) => !lost.includes(name));
       const ids = members.map(({ id }) => id);
       if (isSameSet(ids, fetched)) return ids;

@@ -1,7 +1,7 @@
 import type { TopologyState } from '@kv/wire';
 import { changeIdAt } from '@kv/wire/internal';
 import { describe, expect, it } from 'vitest';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { RequestError } from '../../base/errors.ts';
 import { changeKeyspace } from './change-keyspace.ts';
 import { keyspaceOf } from './keyspace-settings.ts';
@@ -134,8 +134,8 @@ describe('a change that is tried again', () => {
     expect(tried(state, old[3]!)).toBe(17);
   });
 
-  it('is never made twice, in whatever order changes come and are tried again', () => {
-    fc.assert(
+  it('is never made twice, in whatever order changes come and are tried again', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.nat({ max: 40 }), { maxLength: 120 }), (tries) => {
         const made = new Map<number, number>();
         let state = first;

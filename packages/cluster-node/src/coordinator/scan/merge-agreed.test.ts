@@ -1,7 +1,7 @@
 import { hashKey } from '@kv/anti-entropy';
 import { encodeAcceptorKey, encodeRegisterMeta, type ReplicaScanReply, type ScannedEntry } from '@kv/wire';
 import { expect, it } from 'vitest';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { recordsIn } from '../../replica/ranges/range-records.ts';
 import { OmittedKeys } from '../../replica/scan/omitted-keys.ts';
 import { mergeAgreed } from './merge-answers.ts';
@@ -39,8 +39,8 @@ function answerOf(holds: Held, sends: number): ReplicaScanReply {
   return answer(false);
 }
 
-it('an omitted key is deleted by the same ballot at all owners, or held by none', { tags: 'thorough' }, () => {
-  fc.assert(
+it('an omitted key is deleted by the same ballot at all owners, or held by none', { tags: 'thorough' }, async () => {
+  await fc.assert(
     fc.property(held, fc.array(owner, { minLength: 1, maxLength: 3 }), (common, owners) => {
       const all = owners.map(({ changes }): Held => {
         return { ...common, ...Object.fromEntries(changes.map(({ key, ballot }) => [key, ballot])) };

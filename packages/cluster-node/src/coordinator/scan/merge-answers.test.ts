@@ -3,7 +3,7 @@ import { compareKeys } from '@kv/anti-entropy';
 import { encodeRecordMeta, type ScannedEntry, versionOfMeta } from '@kv/wire';
 import { compareMetas, isTombstoneMeta } from '@kv/wire/internal';
 import { describe, expect, it } from 'vitest';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { mergeAnswers } from './merge-answers.ts';
 
 /** The records of one owner: keys 0 to 9, each with a version number. */
@@ -23,8 +23,8 @@ function entryOf(key: string, number: number, values: boolean): ScannedEntry {
 const textOf = (bytes: Uint8Array): string => new TextDecoder().decode(bytes);
 
 describe('answers of several owners', () => {
-  it('merge to the newest version of each key, as far as all of them reach', () => {
-    fc.assert(
+  it('merge to the newest version of each key, as far as all of them reach', async () => {
+    await fc.assert(
       fc.property(fc.array(owner, { minLength: 1, maxLength: 4 }), (owners) => {
         const answers = owners.map(({ held, sends, values }) => {
           const all = Object.keys(held)
@@ -55,8 +55,8 @@ describe('answers of several owners', () => {
     );
   });
 
-  it('that leave out deletions are merged up to the first value that one of them may know to be deleted', () => {
-    fc.assert(
+  it('that leave out deletions are merged up to the first value that one of them may know to be deleted', async () => {
+    await fc.assert(
       fc.property(fc.array(owner, { minLength: 1, maxLength: 4 }), (owners) => {
         const answers = owners.map(({ held, values }) => {
           const told = Object.keys(held).filter((key) => (held[key] ?? 0) % 3 !== 0);

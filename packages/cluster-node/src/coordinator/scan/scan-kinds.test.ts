@@ -186,7 +186,7 @@ describe('a scan of a keyspace with siblings', () => {
     const header = { operationId: 1, epoch: 1, keyspaceId, deadlineMs: 60_000, stamp: { ms: 0, counter: 0 } };
     const prefix = new TextEncoder().encode('{t}');
     const pages: number[] = [];
-    for (let cursor: Uint8Array | undefined; pages.length === 0 || cursor !== undefined; ) {
+    for (let cursor: Uint8Array | undefined; pages.length === 0 || cursor !== undefined;) {
       const message: Message = {
         type: 'scan',
         prefix,

@@ -10,7 +10,7 @@ import {
   type Message,
 } from '@kv/wire';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { TestCluster } from '../../testing/test-cluster.ts';
 import type { TestMember } from '../../testing/test-member.ts';
 import { PartitionPlans } from '../request/request-plan.ts';
@@ -526,7 +526,7 @@ describe('while writers go on', () => {
   it('every key that is there all the time comes exactly once, and no key twice', async () => {
     await start();
     await fc.assert(
-      fc.asyncProperty(run, async ({ pages, answerBytes, pageBytes, prefixed }) => {
+      fc.property(run, async ({ pages, answerBytes, pageBytes, prefixed }) => {
         await cluster.close();
         const options = { scanAnswerBytes: answerBytes, scanPageBytes: pageBytes, scanPageMs: minute };
         await start({ options: { ...options, requestTimeoutMs: 2 * minute } });

@@ -2,7 +2,7 @@
 import { noCodec } from '@kv/lsm-storage/core';
 import type { Version } from '@kv/quorum';
 import type { RegisterValue, TopologyKeyspace } from '@kv/wire';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import type { ChangeRequest } from '../../base/requests.ts';
 import { applyInOrder } from './apply-in-order.ts';
@@ -53,7 +53,7 @@ function oneByOne(changes: readonly KeyChange[], current?: RegisterValue) {
   return { value, results };
 }
 
-it('a request has the outcomes of single changes, takes one place in the memory, and a later retry gets the same outcomes', () => {
+it('a request has the outcomes of single changes, takes one place in the memory, and a later retry gets the same outcomes', async () => {
   const [others, own] = [fc.array(write, { maxLength: 3 }), fc.array(write, { minLength: 1, maxLength: 8 })];
   const property = fc.property(others, own, others, (earlier, writes, later) => {
     const before = oneByOne(planned(earlier, 'b')).value;
@@ -65,5 +65,5 @@ it('a request has the outcomes of single changes, takes one place in the memory,
     const after = oneByOne(planned(later, 'c', nowMs + 5), next).value;
     expect(applyInOrder(planned(writes, 'a', nowMs + 5), after)).toEqual({ result });
   });
-  fc.assert(property, { numRuns: 1000 });
+  await fc.assert(property, { numRuns: 1000 });
 });

@@ -1,7 +1,7 @@
 import type { Version } from '@kv/quorum';
 import { decodeRecordMeta, encodeRecordMeta, type RegisterValue } from '@kv/wire';
 import { describe, expect, it } from 'vitest';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { noVersion, type StoredRecord, tombstoneRecord } from '../../base/record.ts';
 import type { RequestCondition } from '../../base/requests.ts';
 import { changeOnce, type KeyChange, rememberedOperations, withoutExpired } from './register-change.ts';
@@ -121,13 +121,13 @@ describe('a change of a register', () => {
     expect(changeOnce(change(version(6), { condition: absent, ...over }))(current).result.outcome).toBe('applied');
   });
 
-  it('raises the version with every change that is made, and with no other', () => {
+  it('raises the version with every change that is made, and with no other', async () => {
     const any = fc.record({
       operation: fc.integer({ min: 1, max: 40 }).map((ms) => version(ms)),
       condition: fc.constantFrom(none, absent, { type: 'version', version: version(3) } as const),
       deletes: fc.boolean(),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(any, { maxLength: 60 }), (changes) => {
         let current: RegisterValue | undefined;
         const done = new Map<number, unknown>();

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { type BudgetShare, ByteBudget } from './byte-budget.ts';
 
@@ -70,7 +70,7 @@ describe('a budget of bytes', () => {
     expect(budget.held).toBe(0);
   });
 
-  it('holds the sum of all shares, and within its bounds but for those that were alone', () => {
+  it('holds the sum of all shares, and within its bounds but for those that were alone', async () => {
     const limits = { total: 100, perClient: 60 };
     const step = fc.record({
       client: fc.nat(2),
@@ -101,6 +101,6 @@ describe('a budget of bytes', () => {
         if (count > 1 && budget.held > limits.total) expect(budget.held).toBeLessThanOrEqual(wholeBefore);
       }
     };
-    fc.assert(fc.property(fc.array(step, { maxLength: 60 }), run));
+    await fc.assert(fc.property(fc.array(step, { maxLength: 60 }), run));
   });
 });

@@ -349,7 +349,6 @@ export class Entrance {
     done: (written: KeyWriteResult) => void,
     refused: Refused,
   ): void {
-    // Each field is named: in Node 20 a spread followed by more fields can take microseconds.
     const { keyspace, key, level, sloppy, timeoutMs, traceparent, tenant, arrivedAt, w, context } = request;
     if (mode === 'strong' || condition !== undefined) {
       const change = { keyspace, key, level, sloppy, timeoutMs, traceparent, tenant, arrivedAt, condition, to };

@@ -97,7 +97,7 @@ export async function scanReplica(
   // Landmarks do not count towards the limit of the request.
   const remaining = (): number => Math.min(limit + (omittedKeys?.landmarks ?? 0), maxScanEntries) - entries.length;
   try {
-    for (let bytes = 0; remaining() > 0 && (bytes < maxBytes || entries.length === 0); ) {
+    for (let bytes = 0; remaining() > 0 && (bytes < maxBytes || entries.length === 0);) {
       const piece = await iterator.takeMany(Math.min(perPiece, remaining()), maxBytes - bytes);
       const [first] = piece;
       if (first === undefined) return answer(false);

@@ -1,7 +1,7 @@
 import { compareKeys } from '@kv/anti-entropy';
 import { encodeDataKey } from '@kv/wire';
 import { describe, expect, it } from 'vitest';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { versionedRecords } from '../ranges/range-records.ts';
 import { isWithin, storageRange } from './scan-range.ts';
 
@@ -14,8 +14,8 @@ const bounds = fc.record(
 );
 
 describe('the range of a scan', () => {
-  it('holds exactly the keys that are asked for, of one keyspace in one partition', () => {
-    fc.assert(
+  it('holds exactly the keys that are asked for, of one keyspace in one partition', async () => {
+    await fc.assert(
       fc.property(bounds, fc.option(bytes(1), { nil: undefined }), bytes(1), (asked, after, key) => {
         const stretch = { ...asked, ...(after && { after }) };
         const range = storageRange({ partition: 7, keyspaceId: 9 }, stretch, versionedRecords);

@@ -1,6 +1,6 @@
 import { hashKey } from '@kv/anti-entropy';
 import { digestEntry } from '@kv/anti-entropy/internal';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { KeySketch } from './key-sketch.ts';
 
@@ -19,11 +19,11 @@ function sketchOf(keys: readonly Uint8Array[]): KeySketch {
   return sketch;
 }
 
-it('names the keys that are newer, missing or added, if each has a row of its own', () => {
+it('names the keys that are newer, missing or added, if each has a row of its own', async () => {
   const changed = fc.uniqueArray(fc.tuple(key, fc.constantFrom('newer', 'missing', 'added')), {
     selector: ([each]) => rowOf(each),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.uint8Array({ minLength: 1, maxLength: 300, size: 'max' })), changed, (same, changes) => {
       const both = [...same, ...changes.flatMap(([each, how]) => (how === 'added' ? [] : [each]))];
       const [ours, theirs] = [sketchOf(both), sketchOf(both.toReversed())];

@@ -1,6 +1,6 @@
 import { HashTree } from '@kv/anti-entropy';
 import { describe, expect, it } from 'vitest';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { RangeTree } from './range-tree.ts';
 
 const keys = ['a', 'aa', 'b', 'c', 'd'] as const;
@@ -139,9 +139,9 @@ function set(versions: Map<string, number>, key: string, version: number | undef
 }
 
 describe('the tree of a range', () => {
-  it('matches the storage exactly, wherever the scan was when a write was decided, read or reported', () => {
+  it('matches the storage exactly, wherever the scan was when a write was decided, read or reported', async () => {
     const nodes = [...Array(16).keys()];
-    fc.assert(
+    await fc.assert(
       fc.property(fc.subarray([...keys]), fc.array(step, { maxLength: 40, size: 'max' }), (stored, steps) => {
         const model = new Model(stored);
         for (const each of steps) {

@@ -180,7 +180,7 @@ export class Journal {
     const { cacheBytes = Number.POSITIVE_INFINITY } = options.storage;
     this.#tail ??= new JournalTail(this.#head, Math.min(maxTailBytes, cacheBytes / 32));
     this.#tailUntil = until + tailKeptMs;
-    for (let { position } = after; ; ) {
+    for (let { position } = after; ;) {
       if (position === this.#head) {
         if (this.#isClosed || clock.monotonicMs() >= until) return this.#reply([], position);
         position = await new Promise<number>((wake) => this.#waiters.add({ prefix, until, wake }));

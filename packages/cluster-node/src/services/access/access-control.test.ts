@@ -1,6 +1,6 @@
 import type { AccessEntry, Grant, TopologyState, Verb } from '@kv/wire';
 import { beforeEach, describe, expect, it } from 'vitest';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { RequestError } from '../../base/errors.ts';
 import type { TopologyChanger, TopologyChangeResult } from '../../cluster/consensus/topology-changer.ts';
 import type { Topology } from '../../cluster/topology/topology.ts';
@@ -47,14 +47,14 @@ describe('what a token may do', () => {
     },
   );
 
-  it('is what the model says, whatever its rights are', () => {
+  it('is what the model says, whatever its rights are', async () => {
     const seen = { true: 0, false: 0 };
     const same = (entry: Pick<AccessEntry, 'admin' | 'metrics' | 'grants'>, each: Permission): void => {
       const allowed = modelAllows(entry, each);
       seen[`${allowed}`] += 1;
       expect(may(entry, each)).toBe(allowed);
     };
-    fc.assert(fc.property(rights, asked, same), { numRuns: 5000 });
+    await fc.assert(fc.property(rights, asked, same), { numRuns: 5000 });
     expect(Math.min(seen.true, seen.false)).toBeGreaterThan(500);
   });
 

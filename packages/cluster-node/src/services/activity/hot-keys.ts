@@ -53,7 +53,7 @@ export class HotKeys {
   advance(): void {
     this.#earlier = [...this.#earlier, this.#current].slice(-this.#seconds);
     this.#current = new Map();
-    for (this.#weight = 1; this.#weight * samplesPerSecond < this.#requests; ) this.#weight *= 2;
+    for (this.#weight = 1; this.#weight * samplesPerSecond < this.#requests;) this.#weight *= 2;
     this.#requests = 0;
     this.#samplesAtWeight = 0;
   }

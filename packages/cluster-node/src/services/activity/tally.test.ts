@@ -1,8 +1,8 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { Tally } from './tally.ts';
 
-it('the percentiles of added tallies are within 1/16 of those of all their durations', () => {
+it('the percentiles of added tallies are within 1/16 of those of all their durations', async () => {
   const durations = fc.array(fc.double({ min: 0.01, max: 60_000, noNaN: true }), { minLength: 1 });
   const property = fc.property(fc.array(durations, { minLength: 1 }), fc.constantFrom(0.5, 0.99, 1), (parts, share) => {
     const sum = new Tally();
@@ -17,7 +17,7 @@ it('the percentiles of added tallies are within 1/16 of those of all their durat
     const failures = all.filter((ms) => ms > 1).length;
     expect(sum).toMatchObject({ requests: all.length, bytes: 10 * all.length, failures });
   });
-  fc.assert(property, { seed: 1 });
+  await fc.assert(property, { seed: 1 });
 });
 
 it('a tally without requests has no percentile', () => {

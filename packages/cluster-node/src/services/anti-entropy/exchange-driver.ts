@@ -78,7 +78,7 @@ export async function compareRange(
   let exchange = new Exchange(tree);
   let locatings = 0;
   let theirWatermark = zeroStamp;
-  for (let effects = exchange.start(); ; ) {
+  for (let effects = exchange.start(); ;) {
     for (const effect of effects) if (effect.type === 'different') await take(effect.differences, theirWatermark);
     const next = effects.at(-1);
     if (next?.type !== 'request') return next?.type === 'done' && next.outcome !== 'refused';

@@ -253,7 +253,7 @@ export class Repairer {
 
   #beginExchanges(): void {
     const { clock, ready } = this.#parts;
-    for (let skipped = 0; ready() && skipped < maxSkipped; ) {
+    for (let skipped = 0; ready() && skipped < maxSkipped;) {
       const exchange = this.#plan.beginExchange(clock.monotonicMs(), this.#mayCompareWith);
       if (exchange === undefined) return;
       const range = rangeNumbered(exchange.range);

@@ -201,7 +201,7 @@ async function* sourcesOf(
 /** Yields one range of storage keys for each owner that has hints in the bucket. */
 async function* hintRangesIn(store: Store, bucket: Range): AsyncGenerator<KeyRange> {
   const all = hintsOfRange(bucket.partition, bucket.keyspaceId);
-  for (let { gte } = all; ; ) {
+  for (let { gte } = all; ;) {
     let ofOwner: KeyRange | undefined;
     for await (const { key } of store.iterator({ gte, lt: all.lt, limit: 1, values: false, now: anyDeadline })) {
       ofOwner = hintRange(decodeHintKey(key));

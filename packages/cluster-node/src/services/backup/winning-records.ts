@@ -21,7 +21,7 @@ export async function readWinners(
   const rules = recordsIn(from.keyspace);
   const hasSiblings = kindOf(from.keyspace) === 'siblings';
   const winners: StoredRecord[] = [];
-  for (let remaining = versions; remaining.length > 0; ) {
+  for (let remaining = versions; remaining.length > 0;) {
     const newest = newestOf(remaining, rules);
     if (!needsValue(from, newest)) return [newest];
     const replicas = remaining.filter(({ meta }) => rules.compare(meta, newest.meta) === 0);

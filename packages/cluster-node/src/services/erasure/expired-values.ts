@@ -76,7 +76,7 @@ export class ExpiredValues {
       });
       return Promise.resolve(iterator.takeMany(batchEntries)).finally(() => iterator.close());
     };
-    for (let isClean = true; !signal.aborted && partitioningOf(topology().state) === partitioning; ) {
+    for (let isClean = true; !signal.aborted && partitioningOf(topology().state) === partitioning;) {
       const entries = await scheduler.run('maintenance', readBatch);
       const last = entries.at(-1);
       if (last === undefined) return isClean;

@@ -140,7 +140,7 @@ export async function* unmergedKeys(folder: FileSystem, keyspaceId: number): Asy
   try {
     for (let position = 0, used = 1; used > 0; position += used) {
       const bytes = await file.read(position, readBytes);
-      for (used = 0; used + lengthBytes <= bytes.length; ) {
+      for (used = 0; used + lengthBytes <= bytes.length;) {
         const end = used + lengthBytes + (bytes[used] ?? 0) * 256 + (bytes[used + 1] ?? 0);
         if (end > bytes.length) break;
         const listed = decodeDataKey(bytes.subarray(used + lengthBytes, end));

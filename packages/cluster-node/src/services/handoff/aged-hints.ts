@@ -123,7 +123,7 @@ export class AgedHints {
     };
     const readPage = (after?: Uint8Array): Promise<HintMeta[]> =>
       scheduler.run('recovery', () => hints.reader.metas(group, after, readAtOnce));
-    for (let page = await readPage(); ; ) {
+    for (let page = await readPage(); ;) {
       await Promise.all(page.map(settle));
       if (page.length < readAtOnce || !ready()) break;
       page = await readPage(page.at(-1)?.key);

@@ -1,6 +1,6 @@
 import type { TopologyState } from '@kv/wire';
 import { describe, expect, it } from 'vitest';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { Range } from '../../base/range.ts';
 import { atOnce } from '../../base/time-slices.ts';
 import { firstTopology } from '../../cluster/topology/first-topology.ts';
@@ -71,13 +71,13 @@ it('members of a cluster without keyspaces have a ring all the same', () => {
 describe('copies on their way to another ring', () => {
   it('move one place of a range at a time, and only if they must, whatever is reported and when', {
     tags: 'thorough',
-  }, () => {
+  }, async () => {
     const runs = fc.record({
       members: fc.integer({ min: 3, max: 5 }),
       more: fc.integer({ min: 1, max: 2 }),
       seed: fc.nat(),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(runs, ({ members, more, seed }) => {
         const random = seeded(seed);
         const chance = (): number => random.next();
@@ -117,7 +117,7 @@ describe('copies on their way to another ring', () => {
   it('begin in the epoch in which other steps end, and a member takes part in at most 32 steps', () => {
     const facts = { isUp: () => true, isAway: () => false, hasDone: () => true };
     const steps: number[] = [];
-    for (let state = joined(clusterOf(3, 64), 1); state.elastic!.moving.length > 0; ) {
+    for (let state = joined(clusterOf(3, 64), 1); state.elastic!.moving.length > 0;) {
       state = advance(new RingTopology(state), facts);
       steps.push(state.elastic!.moving.filter(({ step }) => step?.to === 3).length);
     }

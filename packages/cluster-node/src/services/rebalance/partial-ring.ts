@@ -38,7 +38,7 @@ export function* growRingPast(
 /** Takes back changes from the owner table `changed` until the members in `down` own the same ranges as in `state`. */
 function* harmlessPart(down: readonly string[], state: TopologyState, changed: Owners): Steps<Owners> {
   const before = new RingTopology(state);
-  for (let owners = changed; ; ) {
+  for (let owners = changed; ;) {
     const after = new RingTopology({ ...state, owners }, before);
     yield;
     const differs = (partition: number): boolean =>

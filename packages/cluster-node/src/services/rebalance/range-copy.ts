@@ -246,7 +246,7 @@ export class RangeCopy {
     wanted: readonly Uint8Array[],
     take: (entries: readonly CopiedEntry[]) => Promise<void>,
   ): Promise<void> {
-    for (let left = wanted; left.length > 0; ) {
+    for (let left = wanted; left.length > 0;) {
       const keys = left.slice(0, maxKeys);
       const { entries } = await this.#askPage(from, { keys });
       if (entries.length === 0) throw new Interrupted();

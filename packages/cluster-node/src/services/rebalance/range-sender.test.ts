@@ -91,7 +91,7 @@ describe('a page of a copy', () => {
     await using sender = await senderOf([900_000, 3_900_000, 10, 10]);
     const got: Uint8Array[] = [];
     const pages: number[] = [];
-    for (let isLast = false; !isLast; ) {
+    for (let isLast = false; !isLast;) {
       const after = got.at(-1);
       const wanted = which === 'named' ? { keys: sender.keys.slice(got.length) } : after && { after };
       const page = await sender.ask({ maxBytes: 1_000_000, ...wanted });

@@ -56,7 +56,7 @@ it.each(cases)('nothing is lost or returns if member $victim dies at step $step'
     expect(now).toBeLessThan(2000);
   }
   if (step === steps - 1) expect(endedAt).toBeLessThan(step);
-  for (const until = writes + 1; writes < until; ) await write();
+  for (const until = writes + 1; writes < until;) await write();
   await cluster.elapse(8000);
 
   const expected = [...model].flatMap(([key, value]) => (value === undefined ? [] : `${key}=${value}`)).sort();

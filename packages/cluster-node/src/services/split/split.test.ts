@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { defaultOptions } from '../../base/options.ts';
 import { atOnce } from '../../base/time-slices.ts';
 import { firstTopology } from '../../cluster/topology/first-topology.ts';
@@ -19,10 +19,10 @@ function founded(members: ReturnType<typeof memberOf>[], partitions: number, key
 const three = numbers(1, 3).map((n) => memberOf(n));
 
 describe('a split', () => {
-  it('leaves every key with its owners and fallbacks, in their order', { tags: 'thorough' }, () => {
+  it('leaves every key with its owners and fallbacks, in their order', { tags: 'thorough' }, async () => {
     const member = fc.record({ weight: fc.integer({ min: 1, max: 3 }), rack: fc.constantFrom('a', 'b', 'c', 'd') });
     const keys = fc.array(fc.uint8Array({ minLength: 1 }), { minLength: 20 });
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(member, { minLength: 3, maxLength: 9 }),
         fc.integer({ min: 1, max: 3 }),

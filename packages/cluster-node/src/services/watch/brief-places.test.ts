@@ -2,7 +2,7 @@
 import { randomUUID } from 'node:crypto';
 import type { TopologyState } from '@kv/wire';
 import { type ChangesCursor, decodeChangesCursor, encodeChangesCursor } from '@kv/wire/internal';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import type { JournalPlace } from './brief-places.ts';
@@ -90,7 +90,7 @@ describe('the cursor of 1,000 members', () => {
   });
 });
 
-it('never gives a member a later position than it had, whoever has joined or left since', () => {
+it('never gives a member a later position than it had, whoever has joined or left since', async () => {
   const age = fc.oneof(fc.nat(3000), fc.nat(48 * hourMs));
   const ages = fc.array(age, { minLength: 1, maxLength: 1000, size: 'max' });
   const leavers = fc.uniqueArray(fc.oneof(fc.nat(30), fc.nat(1023)), { maxLength: 6 });
@@ -107,5 +107,5 @@ it('never gives a member a later position than it had, whoever has joined or lef
       places.has(id) ? position <= places.get(id)!.position : position === 0 || afterEpoch === 5000;
     expect(all.filter((id) => !isSafe(id, resumed.get(id)!))).toEqual([]);
   });
-  fc.assert(property, { numRuns: 40 });
+  await fc.assert(property, { numRuns: 40 });
 });

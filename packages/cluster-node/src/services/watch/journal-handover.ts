@@ -181,7 +181,7 @@ export class JournalHandover implements Service {
     const original = member === self ? journals.toCopy(keyspaceId) : await keptJournals.toCopy(keyspaceId, member);
     if (original === undefined) return this.#send(attempt, due, lostJournal);
     const { header } = original;
-    for (let after = 0; attempt === this.#attempt; ) {
+    for (let after = 0; attempt === this.#attempt;) {
       const { entries, through } = await original.read(Math.max(after, header.trimmed));
       if (through === undefined) {
         // A kept journal has a gap if it has expired meanwhile, or is damaged.

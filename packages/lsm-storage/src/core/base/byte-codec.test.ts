@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { ByteReader } from './byte-reader.ts';
 import { ByteWriter } from './byte-writer.ts';
@@ -14,8 +14,8 @@ const field = fc.oneof(
 );
 
 describe('ByteWriter and ByteReader', () => {
-  it('round-trip any sequence of integers and byte strings', () => {
-    fc.assert(
+  it('round-trip any sequence of integers and byte strings', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.tuple(field, fc.uint8Array({ maxLength: 300 }))), (fields) => {
         const writer = new ByteWriter(1);
         for (const [{ kind, value }, bytes] of fields) {

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import {
   compareBytes,
@@ -14,8 +14,8 @@ import {
 const key = fc.uint8Array({ maxLength: 12 });
 
 describe('byte string helpers', () => {
-  it('compareBytes and compareRange order bytes as Buffer.compare does', () => {
-    fc.assert(
+  it('compareBytes and compareRange order bytes as Buffer.compare does', async () => {
+    await fc.assert(
       fc.property(key, key, fc.nat(5), (left, right, before) => {
         const expected = Buffer.compare(left, right);
         expect(Math.sign(compareBytes(left, right))).toBe(expected);
@@ -25,8 +25,8 @@ describe('byte string helpers', () => {
     );
   });
 
-  it('nameOf returns strings that sort in the same order as the bytes', () => {
-    fc.assert(
+  it('nameOf returns strings that sort in the same order as the bytes', async () => {
+    await fc.assert(
       fc.property(key, key, (left, right) => {
         const order = nameOf(left) < nameOf(right) ? -1 : nameOf(left) > nameOf(right) ? 1 : 0;
         expect(order).toBe(Buffer.compare(left, right));

@@ -1,6 +1,6 @@
 import { crc32 as zlibCrc32 } from 'node:zlib';
 import { describe, expect, it } from 'vitest';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { checksumAfterFirstWord, checksumAt, crc32 } from './checksum.ts';
 
 describe('crc32', () => {
@@ -8,16 +8,16 @@ describe('crc32', () => {
     expect(crc32(new TextEncoder().encode('123456789'))).toBe(0xcbf43926);
   });
 
-  it('agrees with zlib for any bytes and seed', () => {
-    fc.assert(
+  it('agrees with zlib for any bytes and seed', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 100 }), fc.nat(0xffffffff), (bytes, seed) => {
         expect(crc32(bytes, seed)).toBe(zlibCrc32(bytes, seed));
       }),
     );
   });
 
-  it('continues a checksum when seeded with the CRC of the preceding bytes', () => {
-    fc.assert(
+  it('continues a checksum when seeded with the CRC of the preceding bytes', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 50 }), fc.uint8Array({ maxLength: 50 }), (first, second) => {
         expect(crc32(second, crc32(first))).toBe(crc32(Uint8Array.from([...first, ...second])));
       }),
@@ -40,8 +40,8 @@ describe('checksumAt', () => {
     expect(checksumAt(2 ** 40 + 5, 2 ** 33 + 7, bytes)).toBe(zlibCrc32(Buffer.concat([place, bytes])));
   });
 
-  it('equals checksumAfterFirstWord for the bytes after the first four, which leaves its input unchanged', () => {
-    fc.assert(
+  it('equals checksumAfterFirstWord for the bytes after the first four, which leaves its input unchanged', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ minLength: 4, maxLength: 200 }), fc.maxSafeNat(), (bytes, position) => {
         const before = bytes.slice();
         expect(checksumAfterFirstWord(7, position, bytes)).toBe(checksumAt(7, position, before.subarray(4)));

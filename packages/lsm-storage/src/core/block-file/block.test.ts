@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { ZstdCodec } from '../../node/zstd-codec.ts';
 import { codeOf } from '../../testing/store.ts';
@@ -28,8 +28,8 @@ function check(block: Uint8Array, position = 40, file = 7, storedLength = block.
 }
 
 describe('block', () => {
-  it('round-trips its raw bytes and its kind, with or without compression', () => {
-    fc.assert(
+  it('round-trips its raw bytes and its kind, with or without compression', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 3000 }), fc.boolean(), fc.boolean(), (raw, repeated, compress) => {
         const content = repeated ? new Uint8Array(2000).fill(raw.length) : raw;
         const codec = compress ? zstd : noCodec;

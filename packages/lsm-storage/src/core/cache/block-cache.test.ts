@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { seededRandom } from '../../contract/random.ts';
 import { BlockCache, type CacheSpace, type Note, SLOT_BYTES } from './block-cache.ts';
@@ -45,8 +45,8 @@ const readers = [
 ] as const;
 
 describe('block cache', () => {
-  it('keeps an item until it is evicted or cleared, and never exceeds its capacity', () => {
-    fc.assert(
+  it('keeps an item until it is evicted or cleared, and never exceeds its capacity', async () => {
+    await fc.assert(
       fc.property(fc.integer({ min: 0, max: 12_000 }), fc.array(step, { maxLength: 200 }), (capacity, steps) => {
         const cache = new BlockCache(capacity);
         const spaces = [0, 1, 2].map(() => cache.space<string>());
@@ -257,7 +257,7 @@ function zipf(count: number, random: () => number): () => number {
   return () => {
     const drawn = random() * sums[count - 1]!;
     let low = 0;
-    for (let high = count - 1; low < high; ) {
+    for (let high = count - 1; low < high;) {
       const middle = (low + high) >>> 1;
       if (sums[middle]! < drawn) low = middle + 1;
       else high = middle;

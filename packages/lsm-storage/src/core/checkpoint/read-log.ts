@@ -72,7 +72,7 @@ function* batchesOf({ bytes, start, end, position }: Frame, codec: Codec, file: 
   const place = { file, offset: position };
   let batch: BatchOperation[] = [];
   let length = 0;
-  for (let at = start; at < end; ) {
+  for (let at = start; at < end;) {
     const entryLength = checkedLengthAt(bytes, at, end, place);
     const operation = operationAt(bytes, at, codec, place);
     at += entryLength;

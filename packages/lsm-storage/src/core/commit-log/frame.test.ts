@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { concatBytes } from '../base/bytes.ts';
 import { bodyIsIntact, decodeFrameHeader, encodeSeal, finishGroup, FRAME_HEADER_BYTES } from './frame.ts';
@@ -30,9 +30,9 @@ function decode(frame: Uint8Array, segment: number, position: number): Uint8Arra
 const BODY = [Uint8Array.of(1, 2, 3), Uint8Array.of(4, 5, 6)];
 
 describe('frame', () => {
-  it('round-trips a body that is given in any number of parts', () => {
+  it('round-trips a body that is given in any number of parts', async () => {
     const parts = fc.array(fc.uint8Array({ maxLength: 40 }), { minLength: 1, maxLength: 6 });
-    fc.assert(
+    await fc.assert(
       fc.property(parts, fc.nat(1000), fc.nat(2 ** 31), (body, segment, position) => {
         expect(decode(frameOf(body, segment, position), segment, position)).toEqual(concatBytes(body));
       }),

@@ -79,7 +79,7 @@ class SegmentReader {
   async read(visit: (frame: Frame) => void): Promise<SegmentEnd> {
     const fault = await this.#findHeaderFault();
     if (fault !== undefined) return this.#broken(0, this.#bytes, fault);
-    for (let position = FILE_HEADER_BYTES; position < this.#bytes; ) {
+    for (let position = FILE_HEADER_BYTES; position < this.#bytes;) {
       const read = await this.#readFrame(position);
       if (typeof read === 'string') {
         const written = await this.#writtenEnd(position);

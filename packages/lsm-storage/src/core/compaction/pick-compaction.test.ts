@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { runOf } from '../../testing/compacted-store.ts';
 import { ValueUsage } from '../manifest/value-usage.ts';
@@ -59,7 +59,7 @@ describe('compaction by tier', () => {
     expect(plan(64, 64, 64, 64, 256)).toMatchObject({ inputs: [5, 4, 3, 2], oldest: false });
   });
 
-  it('always picks runs that are adjacent in age, for arbitrary runs', () => {
+  it('always picks runs that are adjacent in age, for arbitrary runs', async () => {
     const run = fc.record({
       bytes: fc.integer({ min: 1, max: 64 * 1024 * KIB }),
       entries: fc.integer({ min: 0, max: 20 }),
@@ -69,7 +69,7 @@ describe('compaction by tier', () => {
     const reference = fc.record({ file: fc.integer({ min: 100, max: 104 }), values: fc.nat(3), bytes: fc.nat(1000) });
     const list = fc.array(fc.tuple(run, fc.array(reference, { maxLength: 3 })), { maxLength: 12 });
     const scaling = fc.integer({ min: -6, max: 6 });
-    fc.assert(
+    await fc.assert(
       fc.property(list, scaling, fc.nat(2 ** 41), (given, w, now) => {
         const described = runs(...given.map(([each, references]) => ({ ...each, references })));
         const files = [100, 101, 102, 103].map((number) => ({ number, bytes: 2000, values: 5, footerChecksum: 0 }));

@@ -116,7 +116,7 @@ export function planRange(runs: readonly RunDescription[], range: KeyRange): Com
 export function planTier(runs: readonly RunDescription[], scaling: number): CompactionPlan | undefined {
   const { growth, threshold } = tierShape(scaling);
   const tiers = tiersOf(runs, growth);
-  for (let start = 0; start < runs.length; ) {
+  for (let start = 0; start < runs.length;) {
     const above = tiers.findIndex((tier, i) => i > start && tier !== tiers[start]);
     const end = above < 0 ? runs.length : above;
     if (end - start >= threshold) return planOf(runs, start, end, 'tier');

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { compareBytes } from '../base/bytes.ts';
 import type { VersionedEntry } from '../entries/versioned-entry.ts';
@@ -69,7 +69,7 @@ describe('disposed', () => {
     expect(disposed(held, { ...released, oldest: true })).toBe(held);
   });
 
-  it('never drops a live value or a version that no purge rule covers, and is idempotent', () => {
+  it('never drops a live value or a version that no purge rule covers, and is idempotent', async () => {
     const bytes = (length: number): fc.Arbitrary<Uint8Array> => fc.uint8Array({ maxLength: length, max: 6 });
     const entries: fc.Arbitrary<VersionedEntry> = fc.record({
       key: fc.uint8Array({ minLength: 1, maxLength: 1, max: 30 }),
@@ -77,7 +77,7 @@ describe('disposed', () => {
       deadline: fc.constantFrom(0, NOW - 1, NOW, NOW + 1),
       value: fc.constantFrom(VALUE, POINTER, undefined),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(entries, fc.boolean(), (given, oldest) => {
         const disposal = { ...released, oldest };
         const kept = disposed(given, disposal);

@@ -98,7 +98,7 @@ function* mergeSteps(plan: CompactionPlan, currentRuns: () => readonly RunOutlin
   const merged = currentRuns().filter(({ number }) => plan.inputs.includes(number));
   const firstSequence = Math.min(...merged.map((run) => run.firstSequence));
   const lastSequence = Math.max(...merged.map((run) => run.lastSequence));
-  for (let from: Uint8Array | undefined = ALL_KEYS.from; from !== undefined; ) {
+  for (let from: Uint8Array | undefined = ALL_KEYS.from; from !== undefined;) {
     const runs = currentRuns();
     const newer = runs.filter((run) => run.firstSequence > firstSequence && run.firstSequence <= lastSequence);
     const baseAhead = filesFrom(runs.filter((run) => run.firstSequence === firstSequence).flatMap(filesOf), from);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { compareBytes } from '../base/bytes.ts';
 import { coversKey, mergeRanges, rangeCovering } from './key-ranges.ts';
@@ -13,8 +13,8 @@ const covers = ({ from, to }: KeyRange, at: Uint8Array): boolean =>
   compareBytes(from, at) <= 0 && (to === undefined || compareBytes(at, to) < 0);
 
 describe('key ranges', () => {
-  it('mergeRanges returns sorted, non-touching ranges that cover the same keys', () => {
-    fc.assert(
+  it('mergeRanges returns sorted, non-touching ranges that cover the same keys', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.array(range, { maxLength: 5 }), { maxLength: 4 }), fc.array(key), (lists, keys) => {
         const merged = mergeRanges(lists);
         for (const at of keys) {

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { compareBytes } from '../base/bytes.ts';
 import { rangeCovering } from './key-ranges.ts';
@@ -12,8 +12,8 @@ const covers = ({ from, to }: KeyRange, at: Uint8Array): boolean =>
   compareBytes(from, at) <= 0 && (to === undefined || compareBytes(at, to) < 0);
 
 describe('range tombstones', () => {
-  it('newestCovering() and fragments() agree with a plain list of ranges, at every sequence', () => {
-    fc.assert(
+  it('newestCovering() and fragments() agree with a plain list of ranges, at every sequence', async () => {
+    await fc.assert(
       fc.property(fc.array(range, { maxLength: 12 }), fc.array(key, { minLength: 1 }), (list, keys) => {
         const tombstones = new RangeTombstones();
         for (const [i, { from, to }] of list.entries()) tombstones.add(from, to, 10 * (i + 1));

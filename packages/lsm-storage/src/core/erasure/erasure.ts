@@ -95,7 +95,7 @@ export class Erasure {
     const isReplaced = await takeStock(pass);
     let lasting = pass.heldBy;
     let isManifestDue = true;
-    for (let waitedMs = 0; ; ) {
+    for (let waitedMs = 0; ;) {
       const leftovers = await this.steps.findLeftovers(pass, isReplaced);
       if (isManifestDue && !leftovers.some(({ kind }) => kind === 'reader')) {
         isManifestDue = false;

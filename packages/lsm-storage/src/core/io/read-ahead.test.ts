@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { CrashableFileSystem } from '../../contract/index.ts';
 import type { StorageFile } from '../ports/file-system.ts';
@@ -29,7 +29,7 @@ describe('read-ahead', () => {
       reusesMemory: fc.boolean(),
     });
     await fc.assert(
-      fc.asyncProperty(requests, options, async (asked, chosen) => {
+      fc.property(requests, options, async (asked, chosen) => {
         const { file } = await open();
         const reader = new ReadAhead(file, 100, 4900, chosen);
         for (const [position, length, sync] of asked) {

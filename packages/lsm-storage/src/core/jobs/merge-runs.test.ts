@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { CrashableFileSystem } from '../../contract/index.ts';
 import { ZstdCodec } from '../../node/index.ts';
@@ -167,7 +167,7 @@ describe('mergeRuns', () => {
       cuts: fc.uniqueArray(key, { maxLength: 4 }),
     });
     await fc.assert(
-      fc.asyncProperty(fc.array(content, { minLength: 1, maxLength: 4 }), fc.boolean(), async (drawn, oldest) => {
+      fc.property(fc.array(content, { minLength: 1, maxLength: 4 }), fc.boolean(), async (drawn, oldest) => {
         const bench = new Bench();
         const inputs: RunDescription[] = [];
         const expected = new Map<string, string>();

@@ -125,7 +125,7 @@ export class Flusher {
   /** Flushes all immutable memtables, or only until `isEnough` returns true. Throws the error that prevents it. */
   async finish(isEnough: () => boolean = () => false): Promise<void> {
     this.#wake?.();
-    for (this.keepUp(); this.#running !== undefined; ) {
+    for (this.keepUp(); this.#running !== undefined;) {
       const before = this.#diskFull;
       await this.running();
       if (isEnough()) return;

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { bytes } from '../../testing/store.ts';
 import { concatBytes } from '../base/bytes.ts';
@@ -50,8 +50,8 @@ function expectHeld(arena: EntryArena, written: readonly Written[]): void {
 describe('entry arena', () => {
   const groups = fc.array(fc.array(entry, { minLength: 1, maxLength: 6 }), { maxLength: 6 });
 
-  it('returns all fields of the appended entries, for any slab size', { tags: 'thorough' }, () => {
-    fc.assert(
+  it('returns all fields of the appended entries, for any slab size', { tags: 'thorough' }, async () => {
+    await fc.assert(
       fc.property(groups, fc.integer({ min: 33, max: 400 }), (drawn, slabBytes) => {
         const arena = new EntryArena(new SlabPool(slabBytes, 0));
         for (const group of drawn) {
@@ -66,8 +66,8 @@ describe('entry arena', () => {
 
   it('endGroup() returns room for the header followed by contiguous entries, which adopt() can read back', {
     tags: 'thorough',
-  }, () => {
-    fc.assert(
+  }, async () => {
+    await fc.assert(
       fc.property(groups, fc.integer({ min: 33, max: 400 }), (drawn, slabBytes) => {
         const arena = new EntryArena(new SlabPool(slabBytes, 0));
         const replayed = new EntryArena(new SlabPool(slabBytes, 0));
@@ -100,8 +100,8 @@ describe('entry arena', () => {
     expect([arena.key(0), arena.key(1), arena.value(1)]).toEqual([bytes('a'), bytes('d'), bytes('d')]);
   });
 
-  it('adopt() either accepts arbitrary bytes as entries, or throws a CorruptionError with file and offset', () => {
-    fc.assert(
+  it('adopt() either accepts arbitrary bytes as entries, or throws a CorruptionError with file and offset', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 100 }), (noise) => {
         const arena = new EntryArena(new SlabPool(100, 0));
         try {
@@ -117,8 +117,8 @@ describe('entry arena', () => {
     );
   });
 
-  it('keyHash() equals hashKey() of the key', () => {
-    fc.assert(
+  it('keyHash() equals hashKey() of the key', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.uint8Array({ maxLength: 20 })), (keys) => {
         const arena = new EntryArena(new SlabPool(100, 0));
         arena.beginGroup(HEADER);

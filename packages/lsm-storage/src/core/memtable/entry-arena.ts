@@ -86,7 +86,7 @@ export class EntryArena {
     if (slab !== this.#slab) this.#addSlab(slab);
     const before = this.#count;
     try {
-      for (let at = start; at < end; ) {
+      for (let at = start; at < end;) {
         const length = checkedLengthAt(slab, at, end, place);
         this.#note(at);
         at += length;

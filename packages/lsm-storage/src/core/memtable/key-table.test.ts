@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it, vi } from 'vitest';
 import { bytes, text } from '../../testing/store.ts';
 import { EntryArena } from './entry-arena.ts';
@@ -55,13 +55,13 @@ class Keys {
 describe('key table', () => {
   it('finds each version of each key after any additions and removals, with few or many hash collisions', {
     tags: 'thorough',
-  }, () => {
+  }, async () => {
     const step = fc.oneof(
       { weight: 4, arbitrary: fc.array(fc.nat(49).map(String), { maxLength: 60 }) },
       { weight: 1, arbitrary: fc.nat(80) },
       { weight: 1, arbitrary: fc.record({ reserve: fc.nat(2000) }) },
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 6 }), fc.constantFrom(1, 3, 1000), (steps, hashes) => {
         const keys = new Keys(hashes);
         for (const each of steps) {
@@ -92,13 +92,13 @@ describe('ordered entries', () => {
     return walk.next();
   };
 
-  it('behave like a sorted array under any mix of additions, removals and seeks', () => {
+  it('behave like a sorted array under any mix of additions, removals and seeks', async () => {
     const step = fc.oneof(
       fc.record({ add: fc.array(name, { maxLength: 600 }) }),
       fc.record({ remove: fc.nat(400) }),
       fc.record({ ask: fc.option(name, { nil: undefined }), inclusive: fc.boolean() }),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 14 }), (steps) => {
         const arena = new EntryArena(new SlabPool(4096, 0));
         arena.beginGroup(0);

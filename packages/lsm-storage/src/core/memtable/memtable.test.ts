@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { bytes, text } from '../../testing/store.ts';
 import { hashKey } from '../entries/key-hash.ts';
@@ -92,8 +92,8 @@ function expectAsModel(memtable: Memtable, writes: readonly Write[], upTo: numbe
 }
 
 describe('memtable', () => {
-  it('reads the same as a plain list of writes at any sequence, even a sequence before its first entry', () => {
-    fc.assert(
+  it('reads the same as a plain list of writes at any sequence, even a sequence before its first entry', async () => {
+    await fc.assert(
       fc.property(fc.array(write, { maxLength: 40 }), fc.nat(50), (writes, until) => {
         const memtable = newMemtable();
         memtable.beginGroup(HEADER);
@@ -110,9 +110,9 @@ describe('memtable', () => {
 
   it('truncate() discards the last entries and range tombstones, as if they were never written', {
     tags: 'thorough',
-  }, () => {
+  }, async () => {
     const round = fc.record({ more: fc.array(write, { maxLength: 30 }), forgotten: fc.nat(30) });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(round, { maxLength: 6 }), (rounds) => {
         const memtable = newMemtable();
         let writes: Write[] = [];
@@ -140,8 +140,8 @@ describe('memtable', () => {
     expect([memtable.size, memtable.lastSequence]).toEqual([1, FIRST]);
   });
 
-  it('adopt() rebuilds the same memtable from the logged groups', () => {
-    fc.assert(
+  it('adopt() rebuilds the same memtable from the logged groups', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.array(write, { minLength: 1, maxLength: 10 }), { maxLength: 6 }), (groups) => {
         const memtable = newMemtable();
         const replayed = newMemtable();

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { compareBytes } from '../base/bytes.ts';
 import { EntryArena } from './entry-arena.ts';
@@ -23,14 +23,14 @@ describe('sorting entries by key', () => {
   it.each([
     ['few', 0, 100],
     ['many', 600, 900],
-  ])('sorts %s keys in byte order, with any common prefix', { tags: 'thorough' }, (_, minLength, maxLength) => {
+  ])('sorts %s keys in byte order, with any common prefix', { tags: 'thorough' }, async (_, minLength, maxLength) => {
     const drawn = fc.uniqueArray(fc.oneof(tail, wide), {
       minLength,
       maxLength,
       size: 'max',
       comparator: (left, right) => compareBytes(left, right) === 0,
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 20 }), drawn, (prefix, tails) => {
         const keys = tails.map((each) => Uint8Array.from([...prefix, ...each]));
         expect(sorted(keys)).toEqual([...keys].sort(compareBytes));

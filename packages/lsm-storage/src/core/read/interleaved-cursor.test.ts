@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { CrashableFileSystem } from '../../contract/index.ts';
 import { bytes, codeOf, openOn, text } from '../../testing/store.ts';
@@ -22,7 +22,7 @@ describe('interleaved ranges', () => {
       cacheBytes: fc.constantFrom(0, 8000, 1_000_000),
     });
     await fc.assert(
-      fc.asyncProperty(run, async ({ steps, reverse, cacheBytes }) => {
+      fc.property(run, async ({ steps, reverse, cacheBytes }) => {
         await using engine = await openOn(new CrashableFileSystem(), { blockBytes: 64, separateBytes: 30, cacheBytes });
         const model = new Map<string, string>();
         for (const [index, { number, kind }] of steps.entries()) {

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { compareBytes } from '../base/bytes.ts';
 import { boundsOf } from './scan-range.ts';
@@ -11,8 +11,8 @@ it('a range is scanned forward if an untyped caller passes null for `reverse`', 
 });
 
 describe('a range with a prefix', () => {
-  it("contains exactly the keys that begin with the prefix, and does not change the caller's bytes", () => {
-    fc.assert(
+  it("contains exactly the keys that begin with the prefix, and does not change the caller's bytes", async () => {
+    await fc.assert(
       fc.property(bytes, bytes, (prefix, key) => {
         const asked = Buffer.from(prefix);
         const { start, isBeyond } = boundsOf({ prefix: asked });

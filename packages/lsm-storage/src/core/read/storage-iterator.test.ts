@@ -3,7 +3,7 @@
  * fill the cache.
  */
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterEach, describe, expect, it } from 'vitest';
 import { CrashableFileSystem } from '../../contract/index.ts';
 import { HeldReads } from '../../testing/held-reads.ts';
@@ -96,7 +96,7 @@ describe('an iterator that steps asynchronously', () => {
       fc.record({ count: fc.integer({ min: 1, max: 40 }), bytes: fc.nat(900), seek: fc.option(index) }),
     );
     await fc.assert(
-      fc.asyncProperty(ranges, pieces, async (range, taken) => {
+      fc.property(ranges, pieces, async (range, taken) => {
         const within = engine.iterator(range);
         const apart = engine.iterator(range);
         for (const { count, bytes: most, seek } of taken) {

@@ -129,7 +129,7 @@ export class StorageIterator implements IterableIterator<KeyedEntry>, AsyncItera
   nextv(count: number, bytes: number = Infinity): KeyedEntry[] {
     checkBatchSize(count, bytes);
     const entries: KeyedEntry[] = [];
-    for (let taken = 0; entries.length < count && (taken < bytes || entries.length === 0); ) {
+    for (let taken = 0; entries.length < count && (taken < bytes || entries.length === 0);) {
       const entry = this.#take();
       if (entry === undefined) break;
       taken += entry.key.length + (entry.value?.length ?? 0);

@@ -20,7 +20,7 @@ const WRITES = 8;
 /** A disk with `count` acknowledged writes in several segments, the newest as a crash leaves it: not sealed. */
 async function crashedDisk(count: number, options: StorageOptions = SEGMENTS): Promise<CrashableFileSystem> {
   const disk = new CrashableFileSystem();
-  for (let i = 0; ; ) {
+  for (let i = 0; ;) {
     const engine = await openOn(disk, options);
     for (const end = Math.min(i + WRITES, count); i < end; i++) {
       await engine.put(bytes(`k${String(i).padStart(3, '0')}`), bytes('v'.repeat(50)));

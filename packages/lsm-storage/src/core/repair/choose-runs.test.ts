@@ -45,10 +45,10 @@ describe('chooseRuns', () => {
     });
   });
 
-  it('never keeps two runs whose sequences overlap', () => {
+  it('never keeps two runs whose sequences overlap', async () => {
     expect(chosen([found(1, 1, 10), found(2, 8, 30)])).toEqual({ live: [2], superseded: [], misfits: [1] });
     const run = fc.tuple(fc.integer({ min: 1, max: 20 }), fc.nat(20), fc.boolean());
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(run, { maxLength: 12 }), (drawn) => {
         const runs = drawn.map(([first, more, complete], i) => found(i, first, first + more, complete));
         const { live, superseded, misfits } = chooseRuns(runs);
@@ -61,11 +61,11 @@ describe('chooseRuns', () => {
     );
   });
 
-  it('covers every sequence with complete runs, after any series of compactions', () => {
+  it('covers every sequence with complete runs, after any series of compactions', async () => {
     // Ten consecutive inputs, then outputs that each merge some neighbours. A crash may leave the last output without
     // its values.
     const merge = fc.tuple(fc.nat(9), fc.integer({ min: 1, max: 4 }));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(merge, { maxLength: 4 }), fc.boolean(), (drawn, crashed) => {
         let level = Array.from({ length: 10 }, (_, i) => found(i, i * 10 + 1, i * 10 + 10));
         const left = [...level];

@@ -4,7 +4,7 @@
  */
 // @module-tag thorough
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { CrashableFileSystem } from '../../contract/index.ts';
 import { ZstdCodec } from '../../node/index.ts';
@@ -117,7 +117,7 @@ describe('cutOut on random stores', { timeout: soak.timeout }, () => {
     let cut = 0;
     let keysLost = 0;
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.array(step, { minLength: 20, maxLength: 150 }),
         fc.array(harm, { minLength: 1, maxLength: 3 }),
         fc.array(step, { maxLength: 20 }),

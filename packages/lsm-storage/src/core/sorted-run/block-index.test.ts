@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { compareBytes } from '../base/bytes.ts';
 import { CorruptionError } from '../base/errors.ts';
@@ -30,8 +30,8 @@ function write(list: readonly (readonly Uint8Array[])[]): Uint8Array {
 }
 
 describe('block index', () => {
-  it('finds the block of every key, and the position of each block', () => {
-    fc.assert(
+  it('finds the block of every key, and the position of each block', async () => {
+    await fc.assert(
       fc.property(blocks, (list) => {
         const index = new BlockIndex(write(list), place);
         expect(index.blocks).toBe(list.length);
@@ -67,13 +67,13 @@ describe('block index', () => {
     expect(writer.blocks).toBe(0);
   });
 
-  it('either decodes an arbitrary page or throws a CorruptionError', () => {
+  it('either decodes an arbitrary page or throws a CorruptionError', async () => {
     const mutated = fc.tuple(blocks, fc.nat(), fc.nat(255), fc.nat(3)).map(([list, at, byte, cut]) => {
       const page = write(list);
       page[at % page.length] = byte;
       return page.subarray(0, page.length - cut);
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.oneof(mutated, fc.uint8Array({ maxLength: 40 })), (page) => {
         try {
           const index = new BlockIndex(page, place);

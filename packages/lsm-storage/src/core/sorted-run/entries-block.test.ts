@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { withValue } from '../../testing/runs.ts';
 import { compareBytes } from '../base/bytes.ts';
@@ -52,8 +52,8 @@ function find(block: EntriesBlock, key: Uint8Array): number {
 }
 
 describe('entries block', () => {
-  it('become() switches to another block and keeps no state of the previous one', () => {
-    fc.assert(
+  it('become() switches to another block and keeps no state of the previous one', async () => {
+    await fc.assert(
       fc.property(entries, entries, anyKey, (before, after, key) => {
         const block = new EntriesBlock(write(before), place);
         for (const { key: known } of before) block.foundAt(find(block, known), known);
@@ -66,8 +66,8 @@ describe('entries block', () => {
     );
   });
 
-  it('round-trips its entries, and finds each by its key', () => {
-    fc.assert(
+  it('round-trips its entries, and finds each by its key', async () => {
+    await fc.assert(
       fc.property(entries, (list) => {
         const block = new EntriesBlock(write(list), place);
         expect(all(block)).toEqual(list);
@@ -80,8 +80,8 @@ describe('entries block', () => {
     );
   });
 
-  it('lowerBound(), find() and compareKeyAt() order any key correctly among its entries', () => {
-    fc.assert(
+  it('lowerBound(), find() and compareKeyAt() order any key correctly among its entries', async () => {
+    await fc.assert(
       fc.property(entries, anyKey, (list, key) => {
         const block = new EntriesBlock(write(list), place);
         const following = list.findIndex((entry) => compareBytes(entry.key, key) >= 0);
@@ -107,14 +107,16 @@ describe('entries block', () => {
     expect(all(block)).toEqual([only]);
   });
 
-  it('finds present keys and no absent ones through the hash index of a large block', { tags: 'thorough' }, () => {
+  it('finds present keys and no absent ones through the hash index of a large block', {
+    tags: 'thorough',
+  }, async () => {
     const keys = fc.uniqueArray(fc.uint8Array({ minLength: 1, maxLength: 5 }), {
       selector: (key) => key.join(),
       minLength: 260,
       maxLength: 400,
       size: 'max',
     });
-    fc.assert(
+    await fc.assert(
       fc.property(keys, fc.uint8Array({ maxLength: 3 }), (drawn, prefix) => {
         const list = drawn.map((key) => Uint8Array.from([...prefix, ...key])).sort(compareBytes);
         const [absent, present] = [list.filter((_, i) => i % 5 === 0), list.filter((_, i) => i % 5 !== 0)];
@@ -146,8 +148,8 @@ describe('entries block', () => {
     expect(all(new EntriesBlock(raw, place))).toEqual(list);
   });
 
-  it('has about the size that EntriesBlockWriter.bytes predicts', () => {
-    fc.assert(
+  it('has about the size that EntriesBlockWriter.bytes predicts', async () => {
+    await fc.assert(
       fc.property(entries, (list) => {
         const writer = new EntriesBlockWriter();
         for (const entry of list) writer.add(entry);
@@ -190,7 +192,7 @@ describe('entries block', () => {
 
   it('either decodes arbitrary bytes or throws a CorruptionError, with memory proportional to their size', {
     tags: 'thorough',
-  }, () => {
+  }, async () => {
     const mutated = fc
       .tuple(entries, fc.array(fc.tuple(fc.nat(), fc.nat(255)), { maxLength: 4 }), fc.nat(8))
       .map(([list, changes, cut]) => {
@@ -198,7 +200,7 @@ describe('entries block', () => {
         for (const [at, byte] of changes) raw[at % raw.length] = byte;
         return raw.subarray(0, raw.length - cut);
       });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.oneof(mutated, fc.uint8Array({ maxLength: 80 })), anyKey, (raw, key) => {
         const reads = [all, (block: EntriesBlock) => find(block, key), (block: EntriesBlock) => block.lowerBound(key)];
         for (const read of reads) {

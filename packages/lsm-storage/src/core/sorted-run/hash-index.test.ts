@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { HashIndex } from './hash-index.ts';
 
@@ -12,8 +12,8 @@ function candidates(index: HashIndex, wanted: number): number[] {
 }
 
 describe('hash index', () => {
-  it('yields every added entry for its hash, and only entries whose hash has the same upper 16 bits, each once', () => {
-    fc.assert(
+  it('yields every added entry for its hash, and only entries whose hash has the same upper 16 bits, each once', async () => {
+    await fc.assert(
       fc.property(fc.array(hash, { minLength: 1, maxLength: 200 }), hash, (hashes, other) => {
         const index = new HashIndex(hashes.length);
         for (const [i, each] of hashes.entries()) index.add(each, i);

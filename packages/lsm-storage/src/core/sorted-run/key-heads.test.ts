@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { compareBytes } from '../base/bytes.ts';
 import { headOf, headsBelow } from './key-heads.ts';
@@ -7,8 +7,8 @@ const key = fc.array(fc.constantFrom(0, 1, 127, 128, 255), { maxLength: 6 }).map
 const head = (bytes: Uint8Array): number => headOf(bytes, 0, bytes.length);
 
 describe('key heads', () => {
-  it('(the first bytes of keys, as numbers) never sort in the opposite order to their keys', () => {
-    fc.assert(
+  it('(the first bytes of keys, as numbers) never sort in the opposite order to their keys', async () => {
+    await fc.assert(
       fc.property(key, key, (left, right) => {
         if (compareBytes(left, right) <= 0) expect(head(left)).toBeLessThanOrEqual(head(right));
         else expect(head(left)).toBeGreaterThanOrEqual(head(right));
@@ -22,9 +22,9 @@ describe('key heads', () => {
     expect(head(new Uint8Array(0))).toBe(0);
   });
 
-  it('headsBelow counts the heads that are smaller than a given one', () => {
+  it('headsBelow counts the heads that are smaller than a given one', async () => {
     const heads = fc.array(fc.oneof(fc.nat(20), fc.nat(2 ** 31 - 1)), { maxLength: 40 });
-    fc.assert(
+    await fc.assert(
       fc.property(heads, fc.oneof(fc.nat(21), fc.nat(2 ** 31 - 1)), (list, wanted) => {
         const sorted = Int32Array.from(list).sort();
         const smaller = sorted.filter((each) => each < wanted).length;

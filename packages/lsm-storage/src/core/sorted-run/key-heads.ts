@@ -20,7 +20,7 @@ export function headOf(bytes: Uint8Array, start: number, end: number): number {
 /** Counts the heads below `head` among the `count` ascending ones from `start`. */
 export function headsBelow(heads: Int32Array, start: number, count: number, head: number): number {
   let low = start;
-  for (let left = count; left > 0; ) {
+  for (let left = count; left > 0;) {
     const half = (left + 1) >>> 1;
     // This mask has all bits set if the head before the middle is smaller, and is zero otherwise.
     const smaller = ((heads[low + half - 1] as number) - head) >> 31;

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { compareBytes } from '../base/bytes.ts';
 import { KeySearch } from './key-search.ts';
@@ -9,8 +9,8 @@ const keys = fc
   .map(([prefix, drawn]) => drawn.map((key) => Uint8Array.from([...prefix, ...key])).sort(compareBytes));
 
 describe('key search', () => {
-  it('notGreater() counts the keys that are less than or equal to a key', () => {
-    fc.assert(
+  it('notGreater() counts the keys that are less than or equal to a key', async () => {
+    await fc.assert(
       fc.property(keys, fc.array(suffix, { maxLength: 10 }), (list, others) => {
         const search = KeySearch.of(list);
         expect(search.count).toBe(list.length);
@@ -23,8 +23,8 @@ describe('key search', () => {
     );
   });
 
-  it('keyAt() returns each key', () => {
-    fc.assert(
+  it('keyAt() returns each key', async () => {
+    await fc.assert(
       fc.property(keys, (list) => {
         const search = KeySearch.of(list);
         expect(list.map((_, i) => search.keyAt(i))).toEqual(list);

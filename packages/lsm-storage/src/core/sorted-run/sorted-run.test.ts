@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { CrashableFileSystem } from '../../contract/index.ts';
 import { ZstdCodec } from '../../node/zstd-codec.ts';
@@ -77,7 +77,7 @@ describe('sorted run', () => {
     ['zstd', new ZstdCodec()],
   ])('returns the written entry of every key with the codec %s', async (_, codec) => {
     await fc.assert(
-      fc.asyncProperty(entries, anyKey, async (list, other) => {
+      fc.property(entries, anyKey, async (list, other) => {
         const opened = await openRun(new CrashableFileSystem(), { entries: list }, codec);
         const model = new Map(list.map(([key, value]) => [key, value ?? null]));
         for (const key of [...model.keys(), other]) expect(lookUp(opened, key)).toBe(model.get(key));
@@ -113,7 +113,7 @@ describe('sorted run', () => {
       seeks: fc.array(fc.tuple(fc.nat(4), anyKey), { maxLength: 3 }),
     });
     await fc.assert(
-      fc.asyncProperty(entries, fc.array(start, { maxLength: 4 }), async (list, starts) => {
+      fc.property(entries, fc.array(start, { maxLength: 4 }), async (list, starts) => {
         const { run } = await open({ entries: list });
         for (const { key, inclusive, reverse, sync, seeks } of starts) {
           let left = list
@@ -230,7 +230,7 @@ describe('sorted run', () => {
 
   it('describeRun derives the same description and pages from the file alone', async () => {
     await fc.assert(
-      fc.asyncProperty(entries, async (list) => {
+      fc.property(entries, async (list) => {
         const disk = new CrashableFileSystem();
         const added = await writeContents(disk, {
           entries: list,
@@ -255,7 +255,7 @@ describe('sorted run', () => {
 
   it('RunScanner reads all entries without a manifest', async () => {
     await fc.assert(
-      fc.asyncProperty(entries, async (list) => {
+      fc.property(entries, async (list) => {
         const disk = new CrashableFileSystem();
         const { values, added } = await openRun(disk, { entries: list, ranges: [['a', 'b']] }, new ZstdCodec());
         const scanner = await RunScanner.open({ fileSystem: disk, codec: new ZstdCodec() }, 1, added.run);

@@ -3,7 +3,7 @@
  * skipped.
  */
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { CrashableFileSystem } from '../../contract/index.ts';
 import { ManualClock } from '../../testing/manual-clock.ts';
@@ -66,7 +66,7 @@ describe('scans after deletions', () => {
     tags: 'thorough',
   }, async () => {
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.array(fc.record({ step, scans: fc.array(scan, { minLength: 1, maxLength: 4 }) }), { maxLength: 25 }),
         async (steps) => {
           const clock = new ManualClock();

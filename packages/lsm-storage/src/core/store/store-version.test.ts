@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { CrashableFileSystem } from '../../contract/index.ts';
 import { bytes, openOn, turns, valueAt } from '../../testing/store.ts';
@@ -48,9 +48,9 @@ describe('store versions', () => {
     expect([gone, lifetimes.parts()]).toEqual([[first, second], []]);
   });
 
-  it('hold exactly their own parts, in whichever order they are released', () => {
+  it('hold exactly their own parts, in whichever order they are released', async () => {
     const step = fc.record({ adds: fc.boolean(), removes: fc.nat(3), releases: fc.array(fc.nat(9), { maxLength: 2 }) });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 30, size: 'max' }), (steps) => {
         const { gone, make, lifetimes } = begin();
         const all: Memtable[] = [];

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it, vi } from 'vitest';
 import { CrashableFileSystem, seededRandom } from '../../contract/index.ts';
 import { ZstdCodec } from '../../node/zstd-codec.ts';
@@ -49,7 +49,7 @@ describe('value file', () => {
   ])('round-trips its values with the codec %s', async (_, codec) => {
     const values = fc.array(fc.uint8Array({ maxLength: 2000, size: 'max' }), { minLength: 1, maxLength: 10 });
     await fc.assert(
-      fc.asyncProperty(values, async (list) => {
+      fc.property(values, async (list) => {
         const { disk, pointers, description } = await write([...list, zeros(3000)], codec);
         const file = await ValueFile.open({ fileSystem: disk, codec, cache: new BlockCache(1 << 20) }, description);
         const window = new BlockWindow();

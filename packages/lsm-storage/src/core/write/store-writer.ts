@@ -187,7 +187,7 @@ export class StoreWriter {
     try {
       // Wait for the earlier writes even if the read fails. Otherwise the ticket would end early, and later writes could overtake them.
       if (ticket.earlier !== undefined) await Promise.allSettled([ticket.earlier, reading]);
-      for (let read = await reading; ; ) {
+      for (let read = await reading; ;) {
         this.#assertNotPoisoned();
         const entry = presentEntry(this.#use.store.current, search, read);
         if (!(entry instanceof Promise)) return decideOn(entry);
@@ -208,7 +208,7 @@ export class StoreWriter {
     const reads: (RunsRead | undefined)[] = [];
     try {
       await Promise.allSettled([...tickets.map(({ earlier }) => earlier), ...first].map(async (each) => each));
-      for (let found = first; ; ) {
+      for (let found = first; ;) {
         await Promise.all(found.map(async (each, at) => each instanceof Promise && (reads[at] = await each)));
         this.#assertNotPoisoned();
         found = searches.map((search, at) => presentOrFailing(this.#use.store.current, search, reads[at]));

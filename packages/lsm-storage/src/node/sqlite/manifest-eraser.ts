@@ -110,5 +110,5 @@ function read(file: number, position: number, length: number): Buffer {
 function clear(file: number, position: number, present: Buffer): void {
   const zeros = Buffer.alloc(present.length);
   if (present.equals(zeros)) return;
-  for (let at = 0; at < zeros.length; ) at += writeSync(file, zeros, at, zeros.length - at, position + at);
+  for (let at = 0; at < zeros.length;) at += writeSync(file, zeros, at, zeros.length - at, position + at);
 }

@@ -59,7 +59,7 @@ function writeAgain(path: string): void {
   const file = openSync(path, 'r+');
   const piece = Buffer.alloc(PIECE_BYTES);
   try {
-    for (let position = 0; ; ) {
+    for (let position = 0; ;) {
       const length = readSync(file, piece, 0, piece.length, position);
       if (length === 0) break;
       position += writeSync(file, piece, 0, length, position);

@@ -36,7 +36,7 @@ export function committedPages(log: Buffer): { readonly pages: readonly Page[]; 
   let committed = 0;
   let size: number | undefined;
   if ((magic | 1) !== (LOG_MAGIC | 1) || !sum.add(log.subarray(0, 24)).equals(log, 24)) return { pages, size };
-  for (let at = LOG_HEADER_BYTES; at + FRAME_HEADER_BYTES + pageBytes <= log.length; ) {
+  for (let at = LOG_HEADER_BYTES; at + FRAME_HEADER_BYTES + pageBytes <= log.length;) {
     const bytes = log.subarray(at + FRAME_HEADER_BYTES, at + FRAME_HEADER_BYTES + pageBytes);
     if (!salts.equals(log.subarray(at + 8, at + 16))) break;
     if (

@@ -65,7 +65,7 @@ export function* pagesWithUnusedBytes(read: Read, roots: readonly number[]): Gen
 }
 
 function* freePages(visit: Visit, firstTrunk: number): Generator<VisitedPage, void> {
-  for (let number = firstTrunk; number !== 0; ) {
+  for (let number = firstTrunk; number !== 0;) {
     const trunk = visit(number);
     const end = WORD * (2 + trunk.bytes.readUInt32BE(WORD));
     for (let at = 2 * WORD; at < end; at += WORD) {

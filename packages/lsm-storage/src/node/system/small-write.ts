@@ -23,7 +23,7 @@ export function writeSmall(descriptor: number, chunks: readonly Uint8Array[], po
 
 /** Continues after short writes. */
 function writeFully(descriptor: number, bytes: Uint8Array, length: number, position: number): void {
-  for (let written = 0; written < length; ) {
+  for (let written = 0; written < length;) {
     const count = writeSync(descriptor, bytes, written, length - written, position + written);
     if (count === 0) throw new Error('nothing could be written');
     written += count;

@@ -1,5 +1,5 @@
 /** The checker against the definition: on histories that a register lived through, on what can be made of them, on any. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { findOrder } from './find-order.ts';
 import { type RegisterAction, type RegisterCondition, registerModel } from './register-model.ts';
@@ -131,8 +131,8 @@ const get = (value: string | undefined): RegisterAction => ({
 });
 
 describe('findOrder', () => {
-  it('accepts every legal history, however long and concurrent', () => {
-    fc.assert(
+  it('accepts every legal history, however long and concurrent', async () => {
+    await fc.assert(
       fc.property(legalHistories(60), (history) => {
         expect(verdictOf(history)).toBe('linearizable');
       }),
@@ -143,10 +143,10 @@ describe('findOrder', () => {
   it.each(Object.entries(mutations))(
     'judges as the definition does where %s',
     { tags: 'thorough' },
-    (_what, mutate) => {
+    async (_what, mutate) => {
       const places = fc.tuple(fc.nat(), fc.nat());
       let illegal = 0;
-      fc.assert(
+      await fc.assert(
         fc.property(legalHistories(6), places, (legal, [first, second]) => {
           const mutated = mutate(legal, first % legal.length, second % legal.length);
           const expected = asDefined(mutated);
@@ -159,9 +159,9 @@ describe('findOrder', () => {
     },
   );
 
-  it('agrees with the definition on arbitrary histories', { tags: 'thorough' }, () => {
+  it('agrees with the definition on arbitrary histories', { tags: 'thorough' }, async () => {
     const verdicts = { linearizable: 0, impossible: 0 };
-    fc.assert(
+    await fc.assert(
       fc.property(anyHistories(6), (history) => {
         const expected = asDefined(history);
         verdicts[expected] += 1;

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { SeededRandom } from '../kernel/seeded-random.ts';
 import { CachedFile } from './cached-file.ts';
@@ -32,8 +32,8 @@ function resized(bytes: Uint8Array, size: number): Uint8Array {
 }
 
 describe('CachedFile', () => {
-  it('reads like plain bytes, keeps what was synced through any crash, and never makes a byte up', () => {
-    fc.assert(
+  it('reads like plain bytes, keeps what was synced through any crash, and never makes a byte up', async () => {
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 12 }), outcome, fc.nat(), (steps, crash, seed) => {
         const file = new CachedFile(16);
         let now: Uint8Array = new Uint8Array(0);

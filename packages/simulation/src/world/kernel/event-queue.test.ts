@@ -1,10 +1,10 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { EventQueue } from './event-queue.ts';
 
 describe('EventQueue', () => {
-  it('gives out what was pushed in the order of time, then of pushing', () => {
-    fc.assert(
+  it('gives out what was pushed in the order of time, then of pushing', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.integer({ min: 0, max: 20 })), (times) => {
         const queue = new EventQueue();
         const order: number[] = [];
@@ -16,9 +16,9 @@ describe('EventQueue', () => {
     );
   });
 
-  it('keeps the order while pushes and pops alternate', () => {
+  it('keeps the order while pushes and pops alternate', async () => {
     const commands = fc.array(fc.oneof(fc.integer({ min: 0, max: 9 }), fc.constant('pop' as const)));
-    fc.assert(
+    await fc.assert(
       fc.property(commands, (list) => {
         const queue = new EventQueue();
         const model: number[] = [];

@@ -31,7 +31,7 @@ export class FrameConnection {
   constructor(socket: Socket, onFrame: (frame: Frame) => void) {
     this.#socket = socket.setNoDelay(true);
     this.#onFrame = onFrame;
-    socket.on('data', (bytes) => this.#receive(bytes));
+    socket.on('data', (bytes: Buffer) => this.#receive(bytes));
   }
 
   send(kind: number, id: number, key = '', value: Buffer = nothing): void {

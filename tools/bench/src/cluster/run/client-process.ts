@@ -45,7 +45,7 @@ async function runJob(job: Job): Promise<void> {
   }
   for (const { context } of systems) await context.client.close();
   isDone = true;
-  process.disconnect();
+  process.disconnect?.();
 }
 
 async function makeContext({ valueBytes, effort }: Job, system: System): Promise<WorkloadContext> {

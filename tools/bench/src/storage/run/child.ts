@@ -26,7 +26,7 @@ async function runJob(job: Job): Promise<void> {
     if (task.discard) rmSync(task.directory, { recursive: true, force: true });
   }
   process.removeAllListeners('disconnect');
-  process.disconnect();
+  process.disconnect?.();
 }
 
 async function runTask(job: Job, { workload, directory }: Task, values: () => Values): Promise<Measurement> {

@@ -145,7 +145,7 @@ function contentIn(operation: Exclude<BatchOperation, { type: 'get' }>): KeyWrit
 }
 
 /**
- * Converts a single answer to an outcome. Each field is named, because object spreads are slow in Node 20.
+ * Converts a single answer to an outcome.
  * @param members further members, as JSON text that begins with a comma
  */
 function encodeOutcome(

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { eachItem, type JsonPath, quoteValuesAt } from './json-text.ts';
 
@@ -34,11 +34,11 @@ describe('quoteValuesAt', () => {
     expect(valuesIn('{"items":[0],"it\\u0065ms":[{"value":1,"v\\u0061lue":{"value":2}}]}')).toEqual(['{"value":2}']);
   });
 
-  it('changes only the values at the path, in any JSON document', () => {
+  it('changes only the values at the path, in any JSON document', async () => {
     const any = fc.jsonValue();
     const item = fc.oneof(any, fc.record({ b: any, c: any }), fc.record({ c: any }));
     const document = fc.oneof(any, fc.record({ a: fc.oneof(any, fc.array(item)), c: any }));
-    fc.assert(
+    await fc.assert(
       fc.property(document, fc.constantFrom('', '\t'), (value, indent) => {
         const quoted = quoteValuesAt(['a', eachItem, 'b'], JSON.stringify(value, undefined, indent));
         expect(parsedAt(JSON.parse(quoted))).toEqual(JSON.parse(JSON.stringify(value)));

@@ -33,7 +33,6 @@ export type KeyHandler = (env: HttpBindings) => Promise<Answer>;
 
 export type KeyHandlers = Readonly<Record<'GET' | 'PUT' | 'DELETE', KeyHandler>>;
 
-/** These run for nearly every request, so they name each field: in Node 20 a spread followed by more fields can take microseconds. */
 export function keyHandlers(dependencies: KeyRoutesDependencies): KeyHandlers {
   const { callerOf, nameOf, maxValueBytes } = dependencies;
   return {

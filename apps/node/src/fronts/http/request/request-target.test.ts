@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { decodeKey, keyAddress, parseRequestTarget, routingPath } from './request-target.ts';
 
@@ -68,13 +68,13 @@ describe('decodeKey', () => {
 
   it('decodes any percent-encoded text, and any bytes as base64url with or without padding', {
     tags: 'thorough',
-  }, () => {
-    fc.assert(
+  }, async () => {
+    await fc.assert(
       fc.property(fc.string({ unit: 'binary', minLength: 1 }), (key) => {
         expect(decodeKey(encodeURIComponent(key), undefined)).toEqual(utf8(key));
       }),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.uint8Array({ minLength: 1 }), (key) => {
         const unpadded = Buffer.from(key).toString('base64url');
         const padded = unpadded.padEnd(Math.ceil(unpadded.length / 4) * 4, '=');

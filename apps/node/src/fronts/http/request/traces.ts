@@ -4,7 +4,7 @@ import type { HttpBindings } from '@hono/node-server';
 import type { Tracer } from '@kv/cluster-node';
 import { decodeTraceparent, encodeTraceparent, isRecorded, withTracestate } from '@kv/wire/internal';
 import type { MiddlewareHandler } from 'hono';
-import { routePath } from 'hono/route';
+import { matchedRoutes } from 'hono/route';
 
 /** The span of each traced request. */
 const traceparents = new WeakMap<IncomingMessage, string>();
@@ -20,9 +20,9 @@ export function followTraces(tracer: Tracer): MiddlewareHandler<{ Bindings: Http
     traceparents.set(incoming, span.traceparent);
     await next();
     const { status } = context.res;
-    // The route that answered, without the patterns of its parameters. Middleware has the path `/*`.
-    const route = routePath(context).replace(/\{.*?\}/g, '');
-    const attributes = { 'http.response.status_code': status, 'http.route': route === '/*' ? undefined : route };
+    // The route that answered, without the patterns of its parameters. Middleware has the method `ALL`.
+    const route = matchedRoutes(context).find(({ method }) => method !== 'ALL');
+    const attributes = { 'http.response.status_code': status, 'http.route': route?.path.replace(/\{.*?\}/g, '') };
     span.end(status < 500 ? undefined : String(status), attributes);
   };
 }

@@ -46,7 +46,7 @@ export async function eventStream(
   const { bytes } = share;
   let isCancelled = false;
   let heldBytes = 0;
-  const nextChunk = async (): Promise<Buffer> => {
+  const nextChunk = async (): Promise<Buffer<ArrayBuffer>> => {
     share.force(bytes + heldBytes);
     const batch = await poll();
     const chunk = Buffer.from(batchText(batch));
@@ -63,7 +63,7 @@ export async function eventStream(
   // `start` pops the chunk from this array, because its closure would keep the chunk alive as long as the stream.
   const unsent = [await nextChunk()];
   const source: UnderlyingSource<Uint8Array> = {
-    start: (stream) => stream.enqueue(unsent.pop() as Buffer),
+    start: (stream) => stream.enqueue(unsent.pop() as Buffer<ArrayBuffer>),
     async pull(stream) {
       try {
         const chunk = await nextChunk();

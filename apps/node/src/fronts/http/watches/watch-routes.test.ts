@@ -26,7 +26,7 @@ async function open(node: number, path: string, lastId?: string) {
     lastId,
     close: () => reader.cancel(),
     async next(): Promise<Record<string, unknown> | undefined> {
-      for (let data = ''; ; ) {
+      for (let data = ''; ;) {
         const end = /\r\n|[\r\n]/.exec(text);
         if (end === null) {
           const { value } = await reader.read();

@@ -1,0 +1,20 @@
+/** Hono has only ES modules, which Jest cannot require. So a bundle in CommonJS contains Hono, and the packages that import it. */
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+
+/** The last two belong to hono-openapi. Our packages do not depend on them, so a strict package manager would not find them. */
+const family = /^(hono|hono-openapi|@hono|@standard-community|quansync)(\/|$)/;
+
+/** @param {string} id an import */
+export const isOfHono = (id) => family.test(id);
+
+/** Writes the licenses of the installed packages in a bundle, if it has any. @param {string} folder @param {readonly string[]} modules */
+export function writeLicenses(folder, modules) {
+  const packages = new Set(modules.flatMap((id) => /^.*node_modules\/(@[^/]+\/)?[^/]+/.exec(id)?.[0] ?? []));
+  const notices = [...packages].sort().map((path) => {
+    const { name, license } = JSON.parse(readFileSync(join(path, 'package.json'), 'utf8'));
+    const file = readdirSync(path).find((each) => /^licen[cs]e/i.test(each));
+    return `# ${name}\n\n${file === undefined ? `License: ${license}\n` : readFileSync(join(path, file), 'utf8')}`;
+  });
+  if (notices.length > 0) writeFileSync(join(folder, 'LICENSES.md'), notices.join('\n'));
+}
