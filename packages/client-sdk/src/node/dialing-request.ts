@@ -17,9 +17,13 @@ export function dialingAgent(isEncrypted: boolean, options: http.AgentOptions = 
   // Bun 1.3 opens the connections of its requests itself, so its agent has no `createConnection` to replace.
   if (typeof agent.createConnection !== 'function') return agent;
   const connect = agent.createConnection.bind(agent) as (options: object) => Socket;
+  const used = new WeakSet<AbortSignal>();
   agent.createConnection = (target: ConnectionOptions, done?: (error: Error | null, socket: Duplex) => void) => {
-    const { host, lookup = cachedLookup, destroyed, timeout = 0 } = target;
+    const { host, lookup = cachedLookup, timeout = 0 } = target;
     if (isIP(host ?? '') !== 0) return connect(target);
+    // The agent replaces a closed socket with the options of that socket, whose signal belongs to an earlier request.
+    const destroyed = target.destroyed !== undefined && used.has(target.destroyed) ? undefined : target.destroyed;
+    if (destroyed !== undefined) used.add(destroyed);
     const end = (result: Socket | Error): void => {
       destroyed?.removeEventListener('abort', abort);
       if (!(result instanceof Socket)) return done?.(result, undefined as never);
