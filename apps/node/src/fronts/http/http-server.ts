@@ -149,7 +149,11 @@ export class HttpServer {
     if (handled !== undefined) void whileHandled(env, handled);
     // `OPTIONS *` only asks whether the server answers.
     else if (incoming.method === 'OPTIONS' && incoming.url === '*') outgoing.writeHead(204).end();
-    else void this.#answer(incoming, outgoing);
+    else {
+      // Hono's adapter refuses the keys `.` and `..` if they are escaped. An escaped dot means the same as a plain one (RFC 3986, 2.3).
+      incoming.url = incoming.url?.replaceAll(/%2e/gi, '.');
+      void this.#answer(incoming, outgoing);
+    }
   }
 }
 

@@ -196,8 +196,12 @@ describe('unusual keys', () => {
 
   it('such as .. work escaped, unescaped and in an absolute URL', async () => {
     await to(0, `${keys}/%2e%2e`, { method: 'PUT', body: 'dots' });
-    expect((await to(0, `${keys}/..`)).body.toString()).toBe('dots');
-    expect((await to(0, `http://127.0.0.1:${cluster.ports[0]}${keys}/..`)).body.toString()).toBe('dots');
+    for (const key of ['..', '%2e%2E', '.%2e']) {
+      expect((await to(0, `${keys}/${key}`)).body.toString()).toBe('dots');
+      expect((await to(0, `${keys}/${key}`, { method: 'HEAD' })).status).toBe(200);
+      expect((await to(0, `http://127.0.0.1:${cluster.ports[0]}${keys}/${key}`)).body.toString()).toBe('dots');
+    }
+    expect((await to(0, `${keys}/%252e%252e`, { method: 'HEAD' })).status).toBe(404);
   });
 
   it('may be any bytes with base64url', async () => {

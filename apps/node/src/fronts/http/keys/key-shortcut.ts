@@ -24,7 +24,7 @@ export interface KeyShortcutDependencies {
   readonly hasTracer: boolean;
 }
 
-/** Hono's adapter accepts all targets and hosts that match these. It must check the others itself. */
+/** The slower path accepts all targets and hosts that match these. Hono's adapter must check the others itself. */
 const ordinaryTarget = /^\/v1\/keyspaces\/[\w.-]+\/keys\/[^\\]*$/;
 const ordinaryHost = /^[a-z0-9._-]+(?::[1-5]?\d{4})?$/;
 
