@@ -37,6 +37,16 @@ describe('the certificate of a member', async () => {
     expect(certificate.checkHost('kv-1.kv.default.svc')).toBeUndefined();
   });
 
+  it('names an international host in Punycode, and an address without its zone', async () => {
+    const made = new X509Certificate(
+      (await certify(authority, member, ['bücher.example', 'fe80::1%eth0'])).certificate,
+    );
+    expect([made.checkHost('xn--bcher-kva.example'), made.checkIP('fe80::1')]).toEqual([
+      'xn--bcher-kva.example',
+      'fe80::1',
+    ]);
+  });
+
   it('is valid from a day ago for two years, its authority for ten', () => {
     const daysLeft = (of: X509Certificate) => Math.round((Date.parse(of.validTo) - Date.now()) / dayMs);
     expect([daysLeft(certificate), daysLeft(issuer)]).toEqual([730, 3650]);

@@ -5,6 +5,7 @@
 import 'reflect-metadata';
 import { createPrivateKey, randomBytes, webcrypto } from 'node:crypto';
 import { isIP } from 'node:net';
+import { domainToASCII } from 'node:url';
 import {
   AuthorityKeyIdentifierExtension,
   BasicConstraintsExtension,
@@ -107,11 +108,14 @@ function extensionsFor(holder: Holder | undefined, hosts: readonly string[]): Ex
   const names = [...new Set([...hosts, 'localhost', '127.0.0.1', '::1'])];
   return [
     new ExtendedKeyUsageExtension([ExtendedKeyUsage.serverAuth, ExtendedKeyUsage.clientAuth]),
-    new SubjectAlternativeNameExtension([
-      ...uris,
-      ...names.map((value) => ({ type: isIP(value) === 0 ? 'dns' : 'ip', value }) as const),
-    ]),
+    new SubjectAlternativeNameExtension([...uris, ...names.map(alternativeName)]),
   ];
+}
+
+/** A certificate holds an address without its zone, and an international name in Punycode, as clients ask for it. */
+function alternativeName(host: string): { type: 'dns' | 'ip'; value: string } {
+  if (isIP(host) !== 0) return { type: 'ip', value: host.replace(/%.*/, '') };
+  return { type: 'dns', value: /\P{ASCII}/u.test(host) ? domainToASCII(host) : host };
 }
 
 function generateKeys(): Promise<webcrypto.CryptoKeyPair> {
