@@ -24,7 +24,7 @@ it('dialingRequest reads the reply to its TLS handshake, also if the process pau
     Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 100);
     onSocket(socket);
   };
-  expect(await once(request, 'error')).toMatchObject([{ message: expect.stringContaining('wrong version number') }]);
+  await expect(once(request, 'response')).rejects.toThrow('wrong version number');
 });
 
 it('a request that waits for the only socket of its agent is answered after the request before it was destroyed', async () => {
