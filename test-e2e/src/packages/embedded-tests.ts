@@ -3,7 +3,7 @@
 /** CommonJS for Jest. The values fill a memtable, so the store in the folder needs its worker threads. */
 export const embeddedJestTest = `
 const { mkdtempSync } = require('node:fs');
-const { connect, KvClient, KvError } = require('@kv/client-sdk');
+const { KvClient, KvError } = require('@kv/client-sdk');
 const { openKv } = require('@kv/embedded');
 
 afterEach(() => jest.useRealTimers());
@@ -24,6 +24,13 @@ test.each([{}, { nodes: 3 }, { data: mkdtempSync('store-'), memoryBudget: 16 }])
   await expect(keyspace.get('')).rejects.toThrow(KvError);
   await kv.close();
 }, 60_000);
+`;
+
+/** `serve` loads Hono, which needs the class `Request`. jsdom lacks that class. */
+export const serveJestTest = `/** @jest-environment node */
+const { mkdtempSync } = require('node:fs');
+const { connect } = require('@kv/client-sdk');
+const { openKv } = require('@kv/embedded');
 
 test('serve', async () => {
   const kv = await openKv({ data: mkdtempSync('store-') });

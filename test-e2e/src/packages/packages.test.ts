@@ -18,7 +18,7 @@ import { workspace } from '../bundled-command.ts';
 import { type RunningCluster, startCluster } from '../running-cluster.ts';
 import { isSoak } from '../soak.ts';
 import { makeTemporaryFolder, type TemporaryFolder } from '../temporary-folder.ts';
-import { embeddedJestTest, embeddedNodeTest } from './embedded-tests.ts';
+import { embeddedJestTest, embeddedNodeTest, serveJestTest } from './embedded-tests.ts';
 import { engineJestTest } from './engine-test.ts';
 import { runFirstExample } from './first-example.ts';
 import { type LocalRegistry, startRegistry, verdaccio } from './local-registry.ts';
@@ -333,6 +333,7 @@ describe('the libraries that npm installs from the registry', () => {
     await writeFile(join(home, 'engine.test.cjs'), engineJestTest);
     await writeFile(join(home, 'client.test.cjs'), jestTest);
     await writeFile(join(home, 'embedded.test.cjs'), embeddedJestTest);
+    await writeFile(join(home, 'serve.test.cjs'), serveJestTest);
     const env = { ...process.env, KV_URL: running.connection };
     const { stderr } = await run(join(home, 'node_modules/.bin/jest'), [`--env=${environment}`], { cwd: home, env });
     expect(stderr).toContain('7 passed');
