@@ -39,6 +39,8 @@ export const base: ViteUserConfig = {
     expect: { poll: { timeout: longestWaitMs } },
     maxWorkers: availableParallelism(),
     isolate: false,
+    // With cached modules, the tests that replace modules fail from their second run on in the mode `built`.
+    fsModuleCache: false,
   },
 };
 
