@@ -2,7 +2,7 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 
-/** The last two belong to hono-openapi. Our packages do not depend on them, so a strict package manager would not find them. */
+/** `@standard-community` and `quansync` are dependencies of hono-openapi only, so our bundle could not import them under pnpm. */
 const family = /^(hono|hono-openapi|@hono|@standard-community|quansync)(\/|$)/;
 
 /** @param {string} id an import */

@@ -24,7 +24,7 @@ export interface KeyShortcutDependencies {
   readonly hasTracer: boolean;
 }
 
-/** The slower path accepts all targets and hosts that match these. Hono's adapter must check the others itself. */
+/** The shortcut serves only the targets and hosts that match these. Hono's adapter validates the others. */
 const ordinaryTarget = /^\/v1\/keyspaces\/[\w.-]+\/keys\/[^\\]*$/;
 const ordinaryHost = /^[a-z0-9._-]+(?::[1-5]?\d{4})?$/;
 
