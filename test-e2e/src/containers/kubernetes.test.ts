@@ -23,7 +23,7 @@ const address = '10.0.0.1';
 const api = `https://${address}:6443`;
 
 interface Pod {
-  readonly metadata: { readonly name: string };
+  readonly metadata: { readonly name: string; readonly deletionTimestamp?: string };
   readonly spec: {
     readonly nodeName?: string;
     readonly topologySpreadConstraints?: unknown;
@@ -317,10 +317,29 @@ describe.skipIf(whyNot !== undefined)(`deploy/kubernetes${whyNot ? ` (${whyNot})
     const pods = async () => ((await ask(path)) as { items: Pod[] }).items;
     const changed = async () => (await pods()).filter(isChanged).map(({ metadata }) => metadata.name);
     const patiently = { interval: 250 };
+    const patch = (part: string, change: object) =>
+      ask(
+        `${path}/${part}`,
+        '-XPATCH',
+        '-HContent-Type: application/merge-patch+json',
+        '--data',
+        JSON.stringify(change),
+      );
     // No kubelet runs, so the test reports in its place.
-    const report = (pod: string, status: 'True' | 'False') => {
-      const patch = JSON.stringify({ status: { phase: 'Running', conditions: [{ type: 'Ready', status }] } });
-      return ask(`${path}/${pod}/status`, '-XPATCH', '-HContent-Type: application/merge-patch+json', '--data', patch);
+    const report = (pod: string, status: 'True' | 'False') =>
+      patch(`${pod}/status`, { status: { phase: 'Running', conditions: [{ type: 'Ready', status }] } });
+    // Without a kubelet, an evicted pod is replaced at once. If the budget's controller misses that, it counts the new pod as evicted
+    // for two minutes. So a finalizer keeps the pod, as a real shutdown does, until the controller has seen it terminate.
+    const keep = (pod: string) => patch(pod, { metadata: { finalizers: ['example.com/shutdown'] } });
+    const shutDownEvicted = async () => {
+      const isEvicted = ({ metadata }: Pod) => metadata.deletionTimestamp !== undefined;
+      const { name } = (await vi.waitUntil(async () => (await pods()).find(isEvicted), patiently)).metadata;
+      const budget = () => ask('/apis/policy/v1/namespaces/rolled/poddisruptionbudgets/kv');
+      await vi.waitFor(
+        async () => expect(await budget()).not.toHaveProperty(['status', 'disruptedPods', name]),
+        patiently,
+      );
+      await patch(name, { metadata: { finalizers: null } });
     };
 
     // As an upgrade: the manifests of release 0.2.0 had the default strategy.
@@ -332,6 +351,7 @@ describe.skipIf(whyNot !== undefined)(`deploy/kubernetes${whyNot ? ` (${whyNot})
     await type('kubectl', 'apply', '--filename', before);
     await vi.waitFor(async () => expect(await pods()).toHaveLength(3), patiently);
     await Promise.all([report('kv-0', 'True'), report('kv-1', 'False'), report('kv-2', 'True')]);
+    await Promise.all([keep('kv-0'), keep('kv-2')]);
     await type('kubectl', 'apply', '--filename', after);
 
     const rolling = type('sh', 'deploy/kubernetes/roll.sh');
@@ -341,7 +361,9 @@ describe.skipIf(whyNot !== undefined)(`deploy/kubernetes${whyNot ? ` (${whyNot})
     // The script says this after a round in which it has asked for the eviction of both.
     await vi.waitFor(() => expect(said).toContain('kv-0 (old) kv-1 (not ready) kv-2 (old)'), patiently);
     await vi.waitFor(async () => expect(await changed()).toEqual(['kv-1']), patiently);
-    for (const count of [1, 2, 3]) {
+    await report('kv-1', 'True');
+    for (const count of [2, 3]) {
+      await shutDownEvicted();
       await vi.waitFor(async () => expect(await changed()).toHaveLength(count), patiently);
       for (const pod of await changed()) await report(pod, 'True');
     }
