@@ -4,8 +4,9 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, readFileSync } from 'node:fs';
 import { mkdir, open, writeFile } from 'node:fs/promises';
-import { type AddressInfo, createServer } from 'node:net';
+import { createServer } from 'node:net';
 import { join } from 'node:path';
+import { findFreePorts } from '@kv/local-cluster';
 import { afterEach, beforeEach, expect, it, onTestFinished, vi } from 'vitest';
 import { kvScript, runInShell, workspace } from '../bundled-command.ts';
 import { makeTemporaryFolder, type TemporaryFolder } from '../temporary-folder.ts';
@@ -36,13 +37,14 @@ function install(program: string, script: string): Promise<void> {
   return writeFile(path(`bin/${program}`), `#!/bin/sh\n${script}\n`, { mode: 0o755 });
 }
 
-/** Returns the address of a server that never answers. Unless it is kept, its port is free again. */
+/** Returns a free address. If it is kept, a server that never answers listens there. */
 async function address({ isKept = false } = {}): Promise<string> {
-  const server = createServer((socket) => socket.on('error', () => undefined)).listen(0, '127.0.0.1');
-  await once(server, 'listening');
-  const { port } = server.address() as AddressInfo;
-  if (isKept) onTestFinished(() => void server.close());
-  else await once(server.close(), 'close');
+  const [port = 0] = await findFreePorts(1);
+  if (isKept) {
+    const server = createServer((socket) => socket.on('error', () => undefined)).listen(port, '127.0.0.1');
+    onTestFinished(() => void server.close());
+    await once(server, 'listening');
+  }
   return `127.0.0.1:${port}`;
 }
 

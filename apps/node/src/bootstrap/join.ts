@@ -4,7 +4,6 @@
  */
 import { randomUUID, X509Certificate } from 'node:crypto';
 import { existsSync, readFileSync } from 'node:fs';
-import { createServer } from 'node:net';
 import { join as joinPath } from 'node:path';
 import { type JsonAnswer, type JsonRequest, requestJson } from '@kv/admin-client';
 import { describeEarlyJoin, describeOlderNode } from '@kv/cluster-node/internal';
@@ -14,6 +13,7 @@ import { makeFolder } from '@kv/member-host';
 import { decodeTopologyRecord, type TopologyMember, type TopologyState } from '@kv/wire';
 import { z } from 'zod';
 import { formatAddress } from '../base/address-forms.ts';
+import { canListen } from '../base/can-listen.ts';
 import { readPem } from '../base/saved-text.ts';
 import { StartError } from '../base/start-error.ts';
 import type { Config } from '../config/config.ts';
@@ -226,15 +226,7 @@ async function sendJoin(
 async function freeAddressAfter(at: string): Promise<string> {
   const { host, port } = splitAddress(at);
   for (let next = port + 1; next <= Math.min(port + maxPorts, 65_535); next += 1) {
-    if (await isFree(host, next)) return formatAddress({ host, port: next });
+    if (await canListen(host, next)) return formatAddress({ host, port: next });
   }
   throw new StartError('ADDRESS_UNAVAILABLE', `no port above ${at} is free on this machine: name one with --listen`);
-}
-
-function isFree(host: string, port: number): Promise<boolean> {
-  return new Promise((resolve) => {
-    const server = createServer();
-    server.once('error', () => resolve(false));
-    server.listen({ host, port }, () => server.close(() => resolve(true)));
-  });
 }
