@@ -86,6 +86,11 @@ async function rejoinStuck(formerly = lost): Promise<TestMember> {
   return returned;
 }
 
+async function rejoinWithoutLogs(): Promise<TestMember> {
+  for (const name of await lost.disk.list('')) if (name.endsWith('.log')) await lost.disk.remove(name);
+  return rejoin();
+}
+
 async function valuesOf(wanted: readonly string[], keyspace = 'default') {
   const results = await Promise.all(wanted.map((key) => cluster.get(first, key, { keyspace, r: 2, sloppy: false })));
   return results.map((result) =>
@@ -191,6 +196,25 @@ describe('a removed member that returns', () => {
     expect(handBacksAt(returned)).toMatchObject([{ state: 'incomplete', merged: 0, unmerged: owned.length }]);
     for (const name of await lost.disk.list('')) await lost.disk.remove(name);
     await cluster.elapseUntil(() => handBacksAt(returned).length + handBacksAt(first).length === 0);
+  });
+
+  it.each([
+    ['running', () => rejoinStuck()],
+    ['incomplete', () => rejoinWithoutLogs()],
+  ])('is refused an automatic leave while its hand-back is %s', async (state, join) => {
+    await start();
+    await cutOff();
+    await putAll(lost, ['new'], 'cut off', { w: 1 });
+    await untilRemoved();
+    await join();
+    await cluster.elapseUntil(() => handBacksAt(first)[0]?.state === state);
+    const { member: name } = handBacksAt(first)[0]!;
+    const leave = (leaver: string) => cluster.changeMembers(first, { kind: 'leave', name: leaver, automatic: true });
+    const refusal = (text: string) => ({
+      error: { code: 'NOT_WANTED', message: expect.stringContaining(text) as string },
+    });
+    expect(await leave(name)).toMatchObject(refusal('has not handed back'));
+    expect(await leave('node-2')).toMatchObject(refusal('does not want fewer nodes'));
   });
 
   it('merges nothing into a keyspace that a restore has replaced, and counts those keys', async () => {

@@ -13,6 +13,20 @@ export function checkFewerWanted({ members, elastic = emptyElastic }: TopologySt
   throw new RequestError('NOT_WANTED', 'the cluster does not want fewer nodes now: kv autoscaler says why');
 }
 
+export type HandBackStates = readonly { readonly member: string; readonly state: string }[];
+
+/**
+ * The caller destroys the member's disk after the leave, which moves nothing from the folder of a removed member.
+ * @throws RequestError NOT_WANTED
+ */
+export function checkHandedBack(name: string, handBacks: HandBackStates): void {
+  if (!handBacks.some(({ member, state }) => member === name && state !== 'complete')) return;
+  throw new RequestError(
+    'NOT_WANTED',
+    `${name} must stay, because it has writes that it has not handed back: see kv status`,
+  );
+}
+
 /** Marks the leave of this member as automatic, or as final. The epoch stays. */
 export function withLeaveMarked(state: TopologyState, { id }: TopologyMember, isAutomatic: boolean): TopologyState {
   const others = scalingSettingsOf(state).automaticLeaves.filter((each) => each !== id);

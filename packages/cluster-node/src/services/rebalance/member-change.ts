@@ -60,7 +60,7 @@ export type MemberChange =
       readonly name: string;
       /**
        * True if the caller follows the autoscaler, which may then cancel the leave. It is refused with NOT_WANTED unless
-       * fewer members are wanted. A later leave without it makes the leave final.
+       * fewer members are wanted, and the member's hand-backs are complete. A later leave without it makes the leave final.
        */
       readonly automatic?: boolean | undefined;
     })

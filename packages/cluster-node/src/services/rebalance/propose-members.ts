@@ -9,6 +9,7 @@ import type { AddressBook } from '../../cluster/membership/address-book.ts';
 import { growRing, withRing } from '../../cluster/topology/next-ring.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import type { Room } from '../room/room.ts';
+import { checkHandedBack, type HandBackStates } from './automatic-leaves.ts';
 import { describeCentreRemoval } from './centre-removal.ts';
 import { withMoment } from './data-loss.ts';
 import { checkUpgraded } from './join-beside.ts';
@@ -20,6 +21,7 @@ export interface ProposeMembersParts extends Uses<'clock' | 'log' | 'ready' | 's
   readonly agree: TopologyChanger['agree'];
   readonly changer: TopologyChanger;
   readonly dataCentres: { completeWithout(lost: readonly string[]): number | undefined };
+  readonly handBack: { status(): HandBackStates };
   readonly handshake: { lastReleaseOf(member: string): number | undefined };
   readonly room: Room;
   readonly stateOf: StateOf;
@@ -94,7 +96,7 @@ export function topologyAfter(
 
 /** Like `changeMembersInSteps`, but a refusal DATA_LOSS also says how far the data centres that answer are complete. */
 function* changedInSteps(
-  { dataCentres, handshake, stateOf, strategies }: ProposeMembersParts,
+  { dataCentres, handBack, handshake, stateOf, strategies }: ProposeMembersParts,
   state: TopologyState,
   change: MemberChange,
 ): Steps<TopologyState> {
@@ -105,6 +107,7 @@ function* changedInSteps(
       answers(stateOf(id)) ? handshake.lastReleaseOf(id) : undefined;
     checkUpgraded({ ...state, members }, change.member, releaseOf);
   }
+  if (change.kind === 'leave' && change.automatic === true) checkHandedBack(change.name, handBack.status());
   try {
     return yield* strategies.changeMembers(state, change, stateOf);
   } catch (error) {

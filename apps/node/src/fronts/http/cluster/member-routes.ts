@@ -133,7 +133,8 @@ const describeLeave: DescribeRouteOptions = {
       schema: { type: 'boolean' },
       description:
         'For a program that follows the autoscaler: the cluster cancels the leave if it needs the node again. ' +
-        'The answer is `NOT_WANTED` unless the cluster wants fewer nodes. A later leave without this parameter is final.',
+        'The answer is `NOT_WANTED` unless the cluster wants fewer nodes, and the hand-backs of the node are complete. ' +
+        'A later leave without this parameter is final.',
     },
     ignoreRoomParameter,
     timeoutParameter,
