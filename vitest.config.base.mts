@@ -10,8 +10,8 @@ const source = '@kv/source';
 
 const isSoak = process.env['KV_SOAK'] !== undefined;
 const isThorough = isSoak || process.env['KV_THOROUGH'] !== undefined;
-/** The mark `isLeftOut` keeps a test out of the count of skipped tests. */
-const leftOut = { skip: true, meta: { isLeftOut: true } };
+/** `it.skipIf(false)` overrides `skip`, but not `todo`. The mark `isLeftOut` keeps a test out of the count of skipped tests. */
+const leftOut = { skip: true, todo: true, meta: { isLeftOut: true } };
 
 /**
  * Tests import sibling packages from source, except in the mode `built`. A package's README is a test file too. Arrays replace Vite's

@@ -67,6 +67,9 @@ export function readVitestResults(project, report, code, output, isLongOnly = fa
   const [first] = failures;
   if (first !== undefined) failures[0] = { ...first, output: explanation(output) };
   const known = new Set(['passed', 'failed']);
+  for (const { fullName } of found.filter(({ meta, status }) => meta?.isLeftOut === true && known.has(status))) {
+    failures.push({ name: `${project}: ${fullName}`, output: 'the test ran, although its tag leaves it out' });
+  }
   const skipped = tests.filter(({ status }) => !known.has(status)).map(({ fullName }) => `${project}: ${fullName}`);
   if (failures.length === 0 && (code !== 0 || found.length === 0)) {
     // No test file, an error outside every test, a crash: there is no failed test to name.

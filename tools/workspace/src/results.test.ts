@@ -62,6 +62,15 @@ describe('the report of Vitest', () => {
     expect(readVitestResults('quorum', report, 0, '')).toEqual({ passed: 0, failures: [], skipped: [] });
   });
 
+  it('fails if a test ran although it is left to CI', () => {
+    const leftOut = { fullName: 'long', status: 'passed', meta: { isLeftOut: true } };
+    const report = { testResults: [{ ...vitestFile([]), assertionResults: [leftOut] }] };
+    expect(readVitestResults('quorum', report, 0, '')).toMatchObject({
+      passed: 0,
+      failures: [{ name: 'quorum: long' }],
+    });
+  });
+
   it('has the warnings of tests that passed', () => {
     const warned = { fullName: 'bug', status: 'passed', meta: { warning: 'a seed is stale' } };
     const report = { testResults: [vitestFile(['passed']), { ...vitestFile([]), assertionResults: [warned] }] };
