@@ -49,9 +49,9 @@ const refusingMerge: typeof mergeRecord = async (parts, old) => {
 };
 const strategies = { ...defaultStrategies, mergeRecord: refusingMerge };
 
-async function start(more: Partial<ClusterNodeOptions> = {}): Promise<void> {
+async function start(more: Partial<ClusterNodeOptions> = {}, setUp = {}): Promise<void> {
   const settings = { turn: setImmediate, members: 4, partitions: 8, keyspaces, diskSpace, strategies };
-  cluster = await TestCluster.start({ ...settings, options: { ...options, ...more } });
+  cluster = await TestCluster.start({ ...settings, ...setUp, options: { ...options, ...more } });
   [first, , , lost] = cluster.members as [TestMember, TestMember, TestMember, TestMember];
   owned = keys.filter((key) => cluster.placesOf(key).owners.includes(lost));
   await cluster.elapse(3000);
@@ -215,6 +215,27 @@ describe('a removed member that returns', () => {
     });
     expect(await leave(name)).toMatchObject(refusal('has not handed back'));
     expect(await leave('node-2')).toMatchObject(refusal('does not want fewer nodes'));
+  });
+
+  it('with an incomplete hand-back stays in an automatic leave that was allowed, until an operator repeats the leave', async () => {
+    const policy = { decide: () => ({ members: 3, rule: 'load', because: 'the test wants it' }) };
+    await start({}, { scaling: () => ({ policy, acts: true, bounds: { min: 3, max: 9 }, loop: () => 0 }) });
+    await cutOff();
+    await putAll(lost, ['new'], 'cut off', { w: 1 });
+    await untilRemoved();
+    first.intercept = (frame, from) => {
+      if (decodeFrame(frame).message.type !== 'hand-back-report') first.node?.receive(from, frame);
+    };
+    const { id } = await rejoinWithoutLogs();
+    await cluster.elapseUntil(
+      () => first.node!.plans.current().state === 'still' && first.node!.status().scaling.wanted === 3,
+    );
+    const leave = { kind: 'leave', name: first.node!.topology.member(id)!.name } as const;
+    expect(await cluster.changeMembers(first, { ...leave, automatic: true })).toMatchObject({ outcome: 'changed' });
+    await cluster.elapse(20_000);
+    expect(first.node!.topology.member(id)).toBeDefined();
+    await cluster.changeMembers(first, leave);
+    await cluster.elapseUntil(() => first.node!.topology.member(id) === undefined);
   });
 
   it('merges nothing into a keyspace that a restore has replaced, and counts those keys', async () => {

@@ -77,6 +77,11 @@ export class HandBack implements Service {
     return this.#running.size > 0;
   }
 
+  /** True if no folder has writes that the cluster may lack. */
+  get isComplete(): boolean {
+    return this.#progress().every(({ state }) => state === 'complete');
+  }
+
   /** The disk space that this node frees as soon as it needs it. */
   get deletableBytes(): number {
     return this.#deletable.bytes;

@@ -9,6 +9,7 @@ import type { JournalsHandedOver } from '@kv/wire/internal';
 import type { Factory, Uses } from '../../base/basics.ts';
 import { numberOfRange, type Range } from '../../base/range.ts';
 import { isLeaving, isVacant } from '../../cluster/topology/places.ts';
+import { scalingSettingsOf } from '../../cluster/topology/scaling-settings.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import type { ChangeLogs } from '../../replica/ranges/change-logs.ts';
 import type { PurgeCandidates } from '../../replica/ranges/purge-candidates.ts';
@@ -23,7 +24,7 @@ import { stalledAfterMs } from './stall.ts';
 export interface RebalancerParts extends RangeSenderParts, MoveLeaderParts, RangeReceiverDependencies, Uses<'faults'> {
   readonly changeLogs: ChangeLogs;
   readonly deletions: PurgeCandidates;
-  readonly handBack: { readonly isRunning: boolean };
+  readonly handBack: { readonly isRunning: boolean; readonly isComplete: boolean };
   readonly hints: HintStore;
   readonly journalHandover: { readonly progress: JournalsHandedOver | 'unfinished' | undefined };
   readonly room: Room;
@@ -165,14 +166,14 @@ export class Rebalancer {
   };
 
   #report(): void {
-    const { self, clock, peers, leader, hints, handBack, journalHandover } = this.#parts;
+    const { self, clock, peers, leader, hints, journalHandover } = this.#parts;
     this.#reportAt = clock.monotonicMs() + reportEveryMs;
     const reports = Array.from(this.#receivers.values(), ({ job, state = 'copying' }): MoveReport => {
       return { ...job.range, since: job.since, done: state === 'copying' ? 'nothing' : state, bytesLeft: 0 };
     });
     const { progress } = journalHandover;
     // Journals that are not handed over keep a leaving member in the cluster, as its hints do. So does a hand-back.
-    const isBusy = progress === 'unfinished' || handBack.isRunning;
+    const isBusy = progress === 'unfinished' || this.#isHeldByHandBack();
     const hintsLeft = hints.ledger.totals().reduce((sum, { count }) => sum + count, Number(isBusy));
     const leaderId = leader();
     if (leaderId === undefined) return;
@@ -180,6 +181,13 @@ export class Rebalancer {
     const message = { type: 'moves-told', reports, hintsLeft, ...journals } as const;
     if (leaderId === self) this.onProgress(self, message);
     else peers.send(leaderId, message);
+  }
+
+  /** The disk is destroyed after an automatic leave. The member that allowed the leave may have had no report of the hand-back. */
+  #isHeldByHandBack(): boolean {
+    const { self, handBack, topology } = this.#parts;
+    if (handBack.isComplete) return false;
+    return handBack.isRunning || scalingSettingsOf(topology().state).automaticLeaves.includes(self);
   }
 
   /** Passes a member's progress report to the leader's logic. */
