@@ -37,7 +37,10 @@ export function workerEntry(name: 'job-worker' | 'manifest-worker' = 'job-worker
   throw new StorageError('IO_ERROR', `the bundle has ${PACKAGE} ${VERSION}, and beside it is ${version}: ${advice}`);
 }
 
-/** The directory of a dependency. @param file lies in that directory, and is exported. Default: the main file */
+/**
+ * Returns the directory of a dependency.
+ * @param file a file that the dependency exports from that directory. Default: its main file
+ */
 export function dependencyDirectory(name: string, file?: string): string {
   return dirname(resolved(name, file));
 }

@@ -120,7 +120,7 @@ describe('a backup copied over a newer store', () => {
     expect(await valueIn(store)).toBe('old');
   });
 
-  it('is refused if it comes from another store with equally many openings', async () => {
+  it('is refused if it comes from another store that was opened the same number of times', async () => {
     await using directory = await memoryDirectory();
     const [store, other] = [join(directory.path, 'store'), join(directory.path, 'other')];
     await live(other, [], false);

@@ -64,7 +64,7 @@ it('WriteQueue does not retry every answered write if the store refuses all writ
   expect((await addAll('123456789', '123456789', true)).offered).toBe('19');
 });
 
-it('WriteQueue probes a store that refuses every write only once, and again only after a successful write', async () => {
+it('WriteQueue probes a failing store once, and not again until a write succeeds', async () => {
   const probe = vi.fn(async () => false);
   const storeNewest = async ({ version }: Versioned, onWrite: () => void) => {
     await Promise.resolve();

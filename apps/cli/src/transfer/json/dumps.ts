@@ -177,7 +177,7 @@ function anyCase(record: JsonObject, name: string): unknown {
 
 function textOf(name: string, value: unknown): string {
   if (typeof value === 'string') return value;
-  throw new Error(`the ${name} is not text`);
+  throw new Error(`the ${name} must be text, got ${value === null ? 'null' : typeof value}`);
 }
 
 function fromBase64(name: string, value: unknown): Uint8Array {

@@ -31,7 +31,9 @@ it('EXEC writes and reads 1,000 keys with 4 MiB', { tags: 'thorough' }, async ()
   expect(read.at(-1)).toEqual(keys.map(() => ':4195'));
 });
 
-it('MGET, EXISTS and DEL take more values than one atomic read returns', { tags: 'thorough' }, async () => {
+it('MGET, EXISTS and DEL work if the values exceed the size limit of an atomic read', {
+  tags: 'thorough',
+}, async () => {
   using client = new RespClient(cluster.redisPorts[0]!);
   const keys = Array.from({ length: 6 }, (_, index) => `large:${index}`);
   for (const key of keys) await client.run(`SETRANGE ${key} 1048575 x`);

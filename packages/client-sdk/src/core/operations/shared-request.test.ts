@@ -322,7 +322,7 @@ describe('a shared request', () => {
     ]);
   });
 
-  it('succeeds even if the nodes answer `forgotten` to every stamp that is older than their clock', async () => {
+  it('succeeds even if the nodes refuse every operation id from before the present millisecond as `forgotten`', async () => {
     cluster.everywhere((message, node) => {
       const isOld = changesIn(message)[0]!.operation.ms < cluster.time.clock.wallMs();
       return (isOld ? forget : serve)(message, node);

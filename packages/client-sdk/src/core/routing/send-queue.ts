@@ -57,7 +57,7 @@ export interface Shares {
   hasRoomFor(keyspace: string, key: Key): boolean;
   /** True if a new request may start within its share. */
   admits(queued: Queued): boolean;
-  /** Returns a waiting request that has the same share as `beside`, and may now start. */
+  /** Returns a waiting request that may now start, and that counts against the same part of the send limit as `beside`. */
   next(beside: Queued): QueueWait | undefined;
   /** Records that a request waits, until the returned function is called. */
   waits(queued: Queued, wait: QueueWait): () => void;
@@ -137,7 +137,7 @@ export class SendQueue {
     const now = this.#ports.clock.monotonicMs();
     this.#limit.refused(sentAt, now);
     if (this.#shares?.keepsRefused(queued, sentAt, now)) return false;
-    // Taking the request back must leave no free slot, or a new call would overtake all waiting requests.
+    // The request returns to the queue only if no slot becomes free. Otherwise a new call would overtake all waiting requests.
     if (this.#hasRoom(queued.request.kind, 1, 0)) return false;
     suspend();
     this.#count(queued, -1);

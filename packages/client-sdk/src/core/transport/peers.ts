@@ -97,7 +97,7 @@ export class Peers {
     return addresses.some((each) => this.isProbablyUnreached(each)) || this.#haveFailed(addresses);
   }
 
-  /** The seed at which another cluster answers, if all these addresses have failed too, and no session is open. */
+  /** Returns a seed that belongs to another cluster, but only if no session is open and every address in `tried` has failed. */
   foreignSeed(seeds: readonly string[], tried: () => readonly string[]): string | undefined {
     const foreign = seeds.find((seed) => this.at(seed).isForeign);
     if (foreign === undefined || this.anyOpen() !== undefined) return undefined;

@@ -175,7 +175,7 @@ describe('scans after deletions', () => {
     await engine.close();
   });
 
-  it('return copied keys with `passes`, across several runs and a range tombstone', async () => {
+  it('call the filter `passes` once for each key, and return intact keys, across several runs and a range tombstone', async () => {
     const engine = await openOn(new CrashableFileSystem());
     const write = async (numbers: number[]): Promise<void> => {
       await engine.batch(numbers.map((i) => ({ type: 'put', key: key(i), value: bytes('value') })));

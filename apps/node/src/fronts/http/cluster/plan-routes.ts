@@ -56,8 +56,7 @@ export function addPlanRoutes(app: Hono<{ Bindings: HttpBindings }>, { member }:
     async (context) => {
       const { timeoutMs } = readParameters(context.env.incoming, ['timeout']);
       const change = context.req.param('change');
-      if (!isPlanChange(change))
-        throw new Problem('NOT_FOUND', `the change of a plan must be one of ${changes.join(', ')}`);
+      if (!isPlanChange(change)) throw new Problem('NOT_FOUND', `the path must end with one of ${changes.join(', ')}`);
       const here = member();
       const result = await new Promise<TopologyChangeResult>((done) => here.plans.change(change, timeoutMs, done));
       requireDecided(result, here.topology, 'look at the plan to find out');

@@ -58,7 +58,7 @@ export function readValueForm(form: unknown): FormedValue {
   const [name, ...others] = typeof form === 'object' && form !== null ? Object.keys(form) : [];
   if (name === undefined || others.length > 0) throw invalid('got something else');
   const value: unknown = (form as Record<string, unknown>)[name];
-  if (typeof value !== 'string') throw invalid(`got ${name} of another type`);
+  if (typeof value !== 'string') throw invalid(`and text and base64 must be strings, got ${typeof value}`);
   if (name === 'json') return { bytes: Buffer.from(value), contentType: 'application/json' };
   if (name === 'text') return { bytes: textBytes(value), contentType: 'text/plain; charset=utf-8' };
   if (name === 'base64') return { bytes: base64Bytes(value), contentType: 'application/octet-stream' };
