@@ -2,9 +2,10 @@
 import { connect, type KvClient, KvError } from '@kv/client-sdk';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { z } from 'zod';
+import { freePorts } from './testing/free-ports.ts';
 import { send } from './testing/raw-http.ts';
 import { withStoppedClock } from './testing/stopped-clock.ts';
-import { eventually, freePorts, TestCluster } from './testing/test-cluster.ts';
+import { eventually, TestCluster } from './testing/test-cluster.ts';
 
 let cluster: TestCluster;
 let kv: KvClient;

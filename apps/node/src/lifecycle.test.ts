@@ -22,9 +22,10 @@ import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished, v
 import { noteRemoval } from './bootstrap/rejoin.ts';
 import { type ProcessMessage, runProcess } from './lifecycle.ts';
 import { successorOf } from './security/successor.ts';
+import { freePorts } from './testing/free-ports.ts';
 import { RawConnection, send } from './testing/raw-http.ts';
 import { TestCertificates } from './testing/test-certificates.ts';
-import { eventually, freePorts, TestCluster } from './testing/test-cluster.ts';
+import { eventually, TestCluster } from './testing/test-cluster.ts';
 
 /** A fake `process` that records the node's output, IPC messages, exit codes and signals. */
 class FakeProcess extends EventEmitter {

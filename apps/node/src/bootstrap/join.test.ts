@@ -6,8 +6,9 @@ import { requestJson } from '@kv/admin-client';
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { type RunningNode, startNode } from '../compose.ts';
 import type { Config } from '../config/config.ts';
+import { freePorts } from '../testing/free-ports.ts';
 import { TestCertificates } from '../testing/test-certificates.ts';
-import { eventually, freePorts, TestCluster } from '../testing/test-cluster.ts';
+import { eventually, TestCluster } from '../testing/test-cluster.ts';
 import { foundingPath } from './founding-file.ts';
 import { joinCluster } from './join.ts';
 

@@ -1,13 +1,12 @@
 /** A cluster of real nodes in this process: real sockets on free loopback ports, real files in a temporary folder. */
-import { randomInt } from 'node:crypto';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { TopologyConfig } from '@kv/cluster-node';
-import { canListen } from '../base/can-listen.ts';
 import { type RunningNode, startNode } from '../compose.ts';
 import type { Config } from '../config/config.ts';
 import type { CredentialFiles } from '../security/credentials.ts';
+import { freePorts } from './free-ports.ts';
 import { clusterId, type TestCertificates } from './test-certificates.ts';
 
 export interface TestClusterOptions {
@@ -158,20 +157,6 @@ export class TestCluster {
 
 export function memberId(index: number): string {
   return `00000000-0000-4000-8000-${String(index + 1).padStart(12, '0')}`;
-}
-
-/**
- * Returns ports on which nothing listens. They are below the ranges from which Linux and macOS take the ports of outgoing connections.
- * So no connection takes one before a node listens on it, or takes the next port, which a joining node chooses.
- */
-export async function freePorts(count: number): Promise<number[]> {
-  const ports = new Set<number>();
-  while (ports.size < count) {
-    // `fetch` refuses several ports up to 10080.
-    const port = randomInt(10_081, 32_000);
-    if (await canListen('127.0.0.1', port)) ports.add(port);
-  }
-  return [...ports];
 }
 
 /** Polls until the condition is true. Fails after two minutes, like the waits of Vitest. */

@@ -5,10 +5,11 @@ import { createHash } from 'node:crypto';
 import { once } from 'node:events';
 import * as fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { freePorts } from '../../testing/free-ports.ts';
 import { luaSamples } from '../../testing/lua-samples.ts';
 import { luaScript } from '../../testing/lua-scripts.ts';
 import { type RawReply, RespClient } from '../../testing/resp-client.ts';
-import { eventually, freePorts, TestCluster } from '../../testing/test-cluster.ts';
+import { eventually, TestCluster } from '../../testing/test-cluster.ts';
 
 const version = /v=(\d+)\.(\d+)/.exec(spawnSync('redis-server', ['--version'], { encoding: 'utf8' }).stdout ?? '');
 const hasRedis = version !== null && 100 * Number(version[1]) + Number(version[2]) >= 804;
