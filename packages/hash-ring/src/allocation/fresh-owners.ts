@@ -7,7 +7,7 @@ import type { Goals } from './goals.ts';
 import { Placement } from './placement.ts';
 import type { RandomSequence } from './random-sequence.ts';
 
-/** A server gets partitions in adjacent pairs. If it gives away the first, it stays a replica of it, so less data moves (see `wantedSlack`). */
+/** A server gets partitions in adjacent pairs, so it stays a replica of the first after giving that one away (see `wantedSlack`). */
 const runLength = 2;
 
 export function strewn(quota: Int32Array, random: RandomSequence): Int32Array {

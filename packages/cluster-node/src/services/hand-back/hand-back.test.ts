@@ -217,7 +217,7 @@ describe('a removed member that returns', () => {
     expect(await leave('node-2')).toMatchObject(refusal('does not want fewer nodes'));
   });
 
-  it('with an incomplete hand-back stays in an automatic leave that was allowed, until an operator repeats the leave', async () => {
+  it('holds its automatic leave while its hand-back is incomplete, until an operator repeats the leave', async () => {
     const policy = { decide: () => ({ members: 3, rule: 'load', because: 'the test wants it' }) };
     await start({}, { scaling: () => ({ policy, acts: true, bounds: { min: 3, max: 9 }, loop: () => 0 }) });
     await cutOff();
