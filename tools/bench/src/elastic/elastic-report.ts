@@ -1,11 +1,11 @@
 /** The report of the suite `elastic`: as `--json` prints it, as text, and as a table of the manual. */
 import { describeMachine, type Findings, type Run } from '../report/describe.ts';
-import { median } from '../measurement/median.ts';
 import {
   alignColumns,
   formatDuration,
   formatMiB,
   formatNumber,
+  formatRounds,
   formatSize,
   markdownTable,
 } from '../report/formatting.ts';
@@ -72,11 +72,14 @@ type Phases = Readonly<Record<string, readonly Measured[]>>;
 const phasesOf = (rounds: readonly Round[]): Phases =>
   Object.fromEntries(Object.entries(phases).map(([name, of]) => [name, rounds.flatMap((round) => of(round) ?? [])]));
 
-/** The medians, with a head. */
+/** The medians and ranges, with a head. */
 function tabulate(measured: Phases): string[][] {
   const rows = Object.entries(measured).filter(([, all]) => all.length > 0);
   const cellsOf = (all: readonly Measured[]): string[] =>
-    columns.map(([, figure, format]) => show(median(all.flatMap((phase) => figure(phase) ?? [])), format));
+    columns.map(([, figure, format]) => {
+      const values = all.flatMap((phase) => figure(phase) ?? []);
+      return values.length === 0 ? '' : formatRounds(values, format);
+    });
   return [['', ...columns.map(([title]) => title)], ...rows.map(([name, all]) => [name, ...cellsOf(all)])];
 }
 
@@ -119,7 +122,7 @@ export function describeConclusion(report: Found): string[] {
 }
 
 const describeCount = ({ length }: readonly Round[]): string =>
-  length === 1 ? 'one round' : `medians of ${length} rounds`;
+  length === 1 ? 'one round' : `medians and ranges of ${length} rounds`;
 
 /** The table of the manual: the phases of this checkout. */
 export function makeElasticTables(report: ElasticReport): string {

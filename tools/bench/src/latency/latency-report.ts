@@ -1,8 +1,9 @@
 /** The tables, the targets and the plot of the suite `latency`. */
 import { documentBytes } from '../measurement/documents.ts';
+import { median } from '../measurement/median.ts';
 import { readDelayMs } from '../measurement/slow-disk.ts';
 import { describeMachine, type Run } from '../report/describe.ts';
-import { formatMiB, formatNumber, markdownTable } from '../report/formatting.ts';
+import { formatMiB, formatNumber, formatRounds, markdownTable } from '../report/formatting.ts';
 import { drawChart, type Panel } from '../report/line-chart.ts';
 import { describeTargets, judge, type TargetResult } from '../report/targets.ts';
 import {
@@ -17,11 +18,12 @@ import {
 import { type LoadOutcome, type Operation, operations, type Percentile, percentiles } from './steady-load.ts';
 import { type SystemName, systemNames } from './store.ts';
 
+/** One round of a system under a condition. */
 export interface Row extends LoadOutcome {
   readonly system: SystemName;
   readonly condition: Condition;
-  /** From 0 to 1. Reports of earlier releases lack it. */
-  readonly cpuBusy?: number;
+  /** From 0 to 1. */
+  readonly cpuBusy: number;
 }
 
 export interface LatencyReport extends Run {
@@ -57,11 +59,23 @@ const systemLabels: Readonly<Record<SystemName, string>> = {
 const shown = [50, 99, 99.9] as const;
 const others = ['baseline', 'etcd', 'valkey'] as const;
 
-const findRow = (rows: readonly Row[], system: SystemName, condition: Condition): Row | undefined =>
-  rows.find((row) => row.system === system && row.condition === condition);
+const roundsOf = (rows: readonly Row[], system: SystemName, condition: Condition): Row[] =>
+  rows.filter((row) => row.system === system && row.condition === condition);
 
-function cellsOf(valueOf: (operation: Operation, percentile: Percentile) => number): string[] {
-  return operations.flatMap((operation) => shown.map((percentile) => formatNumber(valueOf(operation, percentile))));
+/** Returns the systems that were measured under the condition, each with its rounds. */
+const systemsUnder = (rows: readonly Row[], condition: Condition): { system: SystemName; rounds: Row[] }[] =>
+  systemNames
+    .map((system) => ({ system, rounds: roundsOf(rows, system, condition) }))
+    .filter(({ rounds }) => rounds.length > 0);
+
+const timesMs = (rounds: readonly Row[], operation: Operation, percentile: Percentile): number[] =>
+  rounds.map((row) => row[operation].percentilesUs[percentile] / 1000);
+
+const medianMs = (rounds: readonly Row[], operation: Operation, percentile: Percentile): number =>
+  median(timesMs(rounds, operation, percentile)) ?? 0;
+
+function cellsOf(cellOf: (operation: Operation, percentile: Percentile) => string): string[] {
+  return operations.flatMap((operation) => shown.map((percentile) => cellOf(operation, percentile)));
 }
 
 const columns = operations.flatMap((operation) => shown.map((percentile) => `${operation} p${percentile}`));
@@ -73,23 +87,22 @@ export function describeRow(row: Row): string {
     const times = [...shown.map((percentile) => percentilesUs[percentile]), maxUs];
     return `${operation} ${times.map((us) => formatNumber(us / 1000)).join(' / ')}`;
   });
-  return `${row.system}, ${row.condition}, ${Math.round(row.seconds)} s: p50 / p99 / p99.9 / max in ms: ${parts.join(', ')}; CPUs busy: ${describeBusy(row)}`;
+  return `${row.system}, ${row.condition}, ${Math.round(row.seconds)} s: p50 / p99 / p99.9 / max in ms: ${parts.join(', ')}; CPUs busy: ${describeBusy([row])}`;
 }
 
-const describeBusy = ({ cpuBusy }: Row): string => (cpuBusy === undefined ? '' : `${Math.round(100 * cpuBusy)} %`);
+const describeBusy = (rounds: readonly Row[]): string =>
+  `${Math.round(100 * (median(rounds.map(({ cpuBusy }) => cpuBusy)) ?? 0))} %`;
 
 /** Markdown. It names every failed call, because a call that fails at once would improve the figures. */
 export function makeLatencyTable(report: LatencyReport): string {
   const { rows, perSecond, documents, coldDocuments, versions, platform } = report;
   const lines = conditionNames.flatMap((condition) =>
-    systemNames
-      .flatMap((system) => findRow(rows, system, condition) ?? [])
-      .map((row, index) => [
-        index === 0 ? conditionLabels[condition] : '',
-        systemLabels[row.system],
-        ...cellsOf((operation, percentile) => row[operation].percentilesUs[percentile] / 1000),
-        describeBusy(row),
-      ]),
+    systemsUnder(rows, condition).map(({ system, rounds }, index) => [
+      index === 0 ? conditionLabels[condition] : '',
+      systemLabels[system],
+      ...cellsOf((operation, percentile) => formatRounds(timesMs(rounds, operation, percentile))),
+      describeBusy(rounds),
+    ]),
   );
   const failedCalls = rows.flatMap(({ system, condition, failed }) =>
     Object.entries(failed).map(([why, count]) => `${count} × ${why} (${system}, ${condition})`),
@@ -97,7 +110,7 @@ export function makeLatencyTable(report: LatencyReport): string {
   const sizeOf = (count: number): string => `${count.toLocaleString('en-US')} (${formatMiB(count * documentBytes)})`;
   const programs = Object.entries(versions).map(([name, version]) => `${name} ${version}`);
   return [
-    `Milliseconds at ${perSecond} calls per second, on ${report.startedAt.slice(0, 10)}. ` +
+    `Milliseconds at ${perSecond} calls per second, medians and ranges of the rounds on ${report.startedAt.slice(0, 10)}. ` +
       (failedCalls.length === 0 ? 'No call failed.' : `Failed calls: ${failedCalls.join(', ')}.`),
     '',
     ...markdownTable(['condition', 'system', ...columns, 'CPUs busy'], lines),
@@ -109,16 +122,16 @@ export function makeLatencyTable(report: LatencyReport): string {
   ].join('\n');
 }
 
-function ratioOf(ours: Row, other: Row, operation: Operation, percentile: Percentile): number {
-  return ours[operation].percentilesUs[percentile] / other[operation].percentilesUs[percentile];
+function ratioOf(ours: readonly Row[], other: readonly Row[], operation: Operation, percentile: Percentile): number {
+  return medianMs(ours, operation, percentile) / medianMs(other, operation, percentile);
 }
 
 function describeRatios(rows: readonly Row[]): string[] {
   const lines = conditionNames.flatMap((condition) =>
     others.flatMap((system) => {
-      const [ours, other] = [findRow(rows, 'ours', condition), findRow(rows, system, condition)];
-      if (ours === undefined || other === undefined) return [];
-      const ratios = cellsOf((operation, percentile) => ratioOf(ours, other, operation, percentile));
+      const [ours, other] = [roundsOf(rows, 'ours', condition), roundsOf(rows, system, condition)];
+      if (ours.length === 0 || other.length === 0) return [];
+      const ratios = cellsOf((operation, percentile) => formatNumber(ratioOf(ours, other, operation, percentile)));
       return [[conditionLabels[condition], systemLabels[system], ...ratios]];
     }),
   );
@@ -131,8 +144,8 @@ export function judgeLatency(rows: readonly Row[]): TargetResult[] {
     operations.map((workload) => ({ workload, against, must: against === 'baseline' ? 0.5 : 1, aim: 0.25, unit: '×' })),
   );
   return judge(targets, ({ workload, against }) => {
-    const [ours, other] = [findRow(rows, 'ours', 'pauses'), findRow(rows, against, 'pauses')];
-    return ours && other && ratioOf(ours, other, workload, 99);
+    const [ours, other] = [roundsOf(rows, 'ours', 'pauses'), roundsOf(rows, against, 'pauses')];
+    return ours.length === 0 || other.length === 0 ? undefined : ratioOf(ours, other, workload, 99);
   });
 }
 
@@ -153,7 +166,7 @@ export function describeLatency(report: LatencyReport): string[] {
 /** The place of a percentile on an axis on which p90, p99 and p99.9 are equally far apart. */
 const ninesOf = (percentile: number): number => -Math.log10(1 - percentile / 100);
 
-/** Latency by percentile. All panels have the same logarithmic axes. The plot leaves the baseline out. */
+/** The median latency by percentile. All panels have the same logarithmic axes. The plot leaves the baseline out. */
 export function plotLatency(allRows: readonly Row[], perSecond: number): string {
   const rows = allRows.filter(({ system }) => system !== 'baseline');
   const situations = { healthy: 'all nodes healthy', pauses: `one node pauses ${pauseMs} ms each second` };
@@ -161,13 +174,12 @@ export function plotLatency(allRows: readonly Row[], perSecond: number): string 
     sharedConditions.map(
       (condition): Panel => ({
         label: `${operation}, ${situations[condition]}`,
-        lines: rows
-          .filter((row) => row.condition === condition)
+        lines: systemsUnder(rows, condition)
           // The last line is drawn on top.
           .reverse()
-          .map((row) => ({
-            engine: row.system,
-            points: percentiles.map((one) => [ninesOf(one), Math.log10(row[operation].percentilesUs[one] / 1000)]),
+          .map(({ system, rounds }) => ({
+            engine: system,
+            points: percentiles.map((one) => [ninesOf(one), Math.log10(medianMs(rounds, operation, one))]),
           })),
       }),
     ),

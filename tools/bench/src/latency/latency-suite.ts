@@ -15,6 +15,7 @@ import {
 } from '../command-line.ts';
 import type { Findings } from '../report/describe.ts';
 import { writePlot } from '../report/line-chart.ts';
+import { rotated } from '../run/rotated.ts';
 import type { Context, Suite } from '../suite.ts';
 import {
   describeLatency,
@@ -39,6 +40,7 @@ export interface LatencyArguments extends CommonArguments {
   readonly conditions: readonly Condition[];
   readonly perSecond: number;
   readonly seconds: number;
+  readonly rounds: number;
   readonly documents: number;
   readonly coldDocuments: number;
   readonly baseline: string | undefined;
@@ -56,6 +58,7 @@ const options = {
     30,
     1,
   ),
+  rounds: option('--rounds N', 'how often each system runs; the figures are medians', integer(100), 3, 1),
   documents: option('--documents N', 'how many there are in memory', integer(100_000_000), 10_000, 100),
   coldDocuments: option('--cold-documents N', 'how many exceed the memory', integer(100_000_000), 130_000, 500),
   baseline: optional('--baseline DIR', 'another built checkout, whose nodes and client run too', builtCheckout),
@@ -114,7 +117,8 @@ async function measure(
   for (const { run, offered, documents, seconds, ...part } of parts) {
     const conditions = offered.filter((condition) => args.conditions.includes(condition));
     if (conditions.length === 0) continue;
-    for (const system of part.systems) {
+    for (const system of Array.from({ length: args.rounds }, (_, round) => rotated(part.systems, round)).flat()) {
+      const unmeasured = new Set(conditions);
       const limitSeconds = Math.ceil(spareSeconds + documents / minLoadRate + (conditions.length + 1) * seconds);
       const limit = AbortSignal.timeout(limitSeconds * 1000);
       const fail = (what: string, error: unknown): void => {
@@ -132,6 +136,7 @@ async function measure(
             measured(condition, outcome) {
               const row = { system, condition, ...outcome };
               rows.push(row);
+              unmeasured.delete(condition);
               progress.print([describeRow(row)]);
             },
             failed: fail,
@@ -139,9 +144,7 @@ async function measure(
         );
       } catch (error) {
         signal.throwIfAborted();
-        const isMeasured = (one: Condition): boolean =>
-          rows.some((row) => row.system === system && row.condition === one);
-        fail(conditions.filter((condition) => !isMeasured(condition)).join(', '), error);
+        fail([...unmeasured].join(', '), error);
       }
     }
   }

@@ -41,6 +41,13 @@ describe('the report of latency', () => {
     expect(text).toContain('| one node pauses | etcd | 1.00 | 0.13 | 0.13 | 1.00 | 0.13 | 0.13 |');
   });
 
+  it('shows the median and the range of several rounds, and compares the medians', () => {
+    const rounds = [...rows, rowOf('ours', 'pauses', 90), rowOf('ours', 'pauses', 20)];
+    const lines = describeLatency({ ...report, rows: rounds } as unknown as LatencyReport);
+    expect(lines.join('\n').replace(/ +/g, ' ')).toContain('| kv | 1.00 (1.00 to 1.00) | 20.0 (10.0 to 90.0) |');
+    expect(judgeLatency(rounds).find(({ against }) => against === 'etcd')?.measured).toBe(0.25);
+  });
+
   it('names the failed calls and the parts that were not measured', () => {
     expect(text).toContain('Failed calls: 3 × TIMEOUT (etcd, pauses).');
     expect(text).toContain('failed: valkey is not installed');

@@ -2,7 +2,7 @@
 import type { Missing } from '../cluster/installed.ts';
 import { median } from '../measurement/median.ts';
 import { describeMachine, type Findings, type Run } from '../report/describe.ts';
-import { alignColumns, formatDuration, formatNumber, markdownTable } from '../report/formatting.ts';
+import { alignColumns, formatDuration, formatNumber, formatRounds, markdownTable } from '../report/formatting.ts';
 import { drawChart, type Point } from '../report/line-chart.ts';
 import { describeTargets, judge, type Target, type TargetResult } from '../report/targets.ts';
 import { capacityCallers, type Effort, type Phase, type Round } from './phases.ts';
@@ -55,15 +55,21 @@ function medians({ rounds }: Row, listOf: (round: Round) => readonly number[]): 
 /** The highest rate of any phase, or of the baseline. */
 const bestRate = (row: Row): number => Math.max(...medians(row, ratesOf));
 
+/** Returns the successes of each round under the load, as a share of the best rate. */
+function successShares(row: Row, load: Load): number[] {
+  const sharesOf = (round: Round): number[] =>
+    ratesOf(round).map((rate) => round[load].successesPerSecond && round[load].successesPerSecond / rate);
+  // The medians choose the best phase: the highest of a round's noisy rates would overstate the best rate.
+  const shares = medians(row, sharesOf);
+  const best = shares.indexOf(Math.min(...shares));
+  return row.rounds.flatMap((round) => sharesOf(round)[best] ?? []);
+}
+
 function figuresOf(row: Row, load: Load): Record<keyof typeof figures, number> {
   const overloads = row.rounds.map((round) => round[load]);
   const sum = (count: 'unknown' | 'succeeded'): number => overloads.reduce((all, one) => all + one[count], 0);
-  // The medians come first: the highest of a round's noisy rates would overstate the best rate.
-  const shares = medians(row, (round) =>
-    ratesOf(round).map((rate) => round[load].successesPerSecond && round[load].successesPerSecond / rate),
-  );
   return {
-    successes: Math.min(...shares),
+    successes: median(successShares(row, load)) ?? 0,
     unknown: sum('unknown') && (100 * sum('unknown')) / sum('succeeded'),
     recovery: median(overloads.map(({ recoverySeconds = Infinity }) => recoverySeconds)) ?? Infinity,
   };
@@ -158,12 +164,12 @@ export function makeOverloadTable({ rows, effort, platform, startedAt, versions 
       `\`${row.workload}\``,
       row.engine,
       formatNumber(bestRate(row)),
-      both('successes', (share) => share.toFixed(2)),
+      loads.map((load) => formatRounds(successShares(row, load))).join(' / '),
       both('unknown', (percent) => `${percent === 0 ? 0 : formatNumber(percent)} %`),
       both('recovery', formatRecovery),
     ];
   });
-  const rounds = effort.rounds === 1 ? 'One round' : `Medians of ${effort.rounds} rounds`;
+  const rounds = effort.rounds === 1 ? 'One round' : `Medians and ranges of ${effort.rounds} rounds`;
   const programs = Object.entries(versions).map(([name, version]) => `${name} ${version}`);
   return [
     `Each cell has two figures: ${loads.map((load) => nameOf(load, effort)).join(' / ')}. ${rounds} on ${startedAt.slice(0, 10)}.`,

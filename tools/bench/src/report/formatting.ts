@@ -59,7 +59,7 @@ export function markdownTable(head: readonly string[], rows: readonly (readonly 
 }
 
 /** The median of the rounds, and their range: `2,160 (1,900 to 2,300)`. */
-export function formatRounds(values: readonly number[]): string {
-  const [middle, least, most] = [median(values) ?? 0, Math.min(...values), Math.max(...values)].map(formatNumber);
+export function formatRounds(values: readonly number[], format: (value: number) => string = formatNumber): string {
+  const [middle, least, most] = [median(values) ?? 0, Math.min(...values), Math.max(...values)].map(format);
   return values.length > 1 ? `${middle} (${least} to ${most})` : `${middle}`;
 }

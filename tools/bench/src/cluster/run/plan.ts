@@ -1,4 +1,5 @@
 /** The order of a run: table after table, and for each table the times at which nodes are started. */
+import { rotated } from '../../run/rotated.ts';
 import { type EngineName, securedEngines } from '../engines.ts';
 import { hasTarget } from '../report/cluster-targets.ts';
 import type { Workload } from '../workloads/workload.ts';
@@ -66,8 +67,7 @@ function planStarts(
   rounds: number,
 ): Step[] {
   return Array.from({ length: starts }, (_, index) => {
-    const first = index % engines.length;
-    const order = [...engines.slice(first), ...engines.slice(0, first)];
+    const order = rotated(engines, index);
     const stepFor = (together: readonly EngineName[], tls: boolean): Step => {
       const fitting = suited.filter((one) => (one.tls === true) === tls && together.some(isIn(one.engines)));
       return { round: index + 1, rounds, engines: together, tls, workloads: fitting.map(({ name }) => name) };

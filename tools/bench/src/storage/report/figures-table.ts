@@ -1,6 +1,6 @@
 /** The report as a Markdown table for the manual. */
 import { type EngineName, engineNames } from '../engines/bench-engine.ts';
-import { formatNumber, formatSize, markdownTable } from '../../report/formatting.ts';
+import { formatRounds, formatSize, markdownTable } from '../../report/formatting.ts';
 import { describeMachine } from '../../report/describe.ts';
 import type { StorageReport } from './storage-report.ts';
 
@@ -15,7 +15,7 @@ export function makeStorageTable(report: StorageReport): string {
   });
   const { platform, startedAt } = report;
   return [
-    `${describeMachine(platform)}; ${platform.fileSystem.type}; ${startedAt.slice(0, 10)}. Operations per second, medians.`,
+    `${describeMachine(platform)}; ${platform.fileSystem.type}; ${startedAt.slice(0, 10)}. Operations per second, medians and ranges.`,
     '',
     ...markdownTable(['workload', 'values', ...engines], rows),
     '',
@@ -24,7 +24,7 @@ export function makeStorageTable(report: StorageReport): string {
 
   function speedOf(engine: EngineName, key: string): string {
     const row = speed.find((one) => one.engine === engine && `${one.workload} ${one.valueBytes}` === key);
-    return row === undefined ? '' : formatNumber(row.opsPerSecond);
+    return row === undefined ? '' : formatRounds(row.rates);
   }
 }
 

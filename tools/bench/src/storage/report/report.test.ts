@@ -155,6 +155,7 @@ describe('the table of the README', () => {
       options('ours', 'get-hot', 100, 'small'),
       options('ours', 'get-hot', 1000, 'all in cache'),
       options('ours', 'seek', 1000, 'not typical'),
+      sample('seek', 'ours', 2, 1000, { valueBytes: 1000 }),
       options('lmdb', 'get-hot', 1000, 'a memory map'),
     ];
     const platform = { node: '20', system: 'linux', cpu: 'one', cores: 2, memoryBytes: 2 ** 30, folder: '/x' };
@@ -164,8 +165,8 @@ describe('the table of the README', () => {
     const versions = { ours: '0.1.0', lmdb: '3.4.5' };
     const about = { ...facts, versions, platform: { ...platform, fileSystem, ceiling } };
     const table = makeStorageTable(makeReport(about, { samples, leftOut: 0, failures: [] })).split('\n');
-    expect(table).toContain('| get-hot  |   1 kB | 1,230 | 1,230 |');
-    expect(table).toContain('| seek     |   1 kB | 1,230 |       |');
+    expect(table).toContain('| get-hot  |   1 kB |                  1,230 | 1,230 |');
+    expect(table).toContain('| seek     |   1 kB | 1,120 (1,000 to 1,230) |       |');
     expect(table.slice(-2)).toEqual([
       '- ours 0.1.0 at 1 kB: `get-hot` all in cache',
       '- lmdb 3.4.5 at 1 kB: `get-hot` a memory map',

@@ -12,6 +12,8 @@ export interface Row {
   readonly operations: number;
   readonly seconds: number;
   readonly opsPerSecond: number;
+  /** The operations per second of each round. */
+  readonly rates: readonly number[];
   readonly p50Us?: number;
   readonly p99Us?: number;
   readonly writeAmplification?: number;
@@ -56,6 +58,7 @@ function makeRow(rounds: readonly [Sample, ...Sample[]]): Row {
     valueBytes,
     engine,
     rounds: rounds.length,
+    rates: rounds.map((round) => round.measurement.opsPerSecond),
     ...figures,
     ...(debt !== undefined && { debt }),
     options,
