@@ -43,8 +43,13 @@ function rootsIn(graph: HeapGraph): number[] {
   throw new TypeError('the heap snapshot lacks the roots');
 }
 
+/** Leaves out the slots that hold `undefined`, because they are capacity and not entries. */
 function elementsOf(graph: HeapGraph, array: number): HeapEdge[] {
-  return graph.edgesOf(array).filter(({ type }) => type === 'element');
+  return graph.edgesOf(array).filter(({ type, to }) => type === 'element' && !isUndefined(graph, to));
+}
+
+function isUndefined(graph: HeapGraph, node: number): boolean {
+  return graph.typeOf(node) === 'hidden' && graph.nameOf(node) === 'undefined';
 }
 
 /**

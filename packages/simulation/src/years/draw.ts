@@ -12,6 +12,7 @@ export const changesKeptMs: number = 24 * hourMs;
 /** The nodes' `--heal-after`. */
 export const healAfterMs = 2000;
 
+export const partitions = 8;
 export const memtableBytes: number = 2 ** 17;
 export const cacheBytes: number = 2 ** 17;
 
@@ -22,7 +23,7 @@ export function yearsOptions(seed: number): ScenarioOptions {
   const contexts = { maxEntries: 4, writes: 4 };
   return {
     ...rest,
-    cluster: { ...cluster, partitions: 8, memtableBytes, cacheBytes, compress: false, jobWaitMs: 1, purge, contexts },
+    cluster: { ...cluster, partitions, memtableBytes, cacheBytes, compress: false, jobWaitMs: 1, purge, contexts },
     keyspaces: keyspaces.map((each) => ({ ...each, sloppy: false, changesKeptMs })),
   };
 }

@@ -22,6 +22,14 @@ describe('checkGrowth', () => {
       expect.stringContaining('bound of 1024'),
     ]);
   });
+
+  it.each([
+    ['a node: IncomingRanges.#records', 'entries', 24],
+    ['the taking records', 'bytes', 432],
+  ] as const)('lets %s fill up to one for each range, and no further', (name, unit, full) => {
+    expect(found(name, { unit, value: 1 }, { unit, value: full })).toEqual([]);
+    expect(found(name, { unit, value: full }, { unit, value: full + 1 })).toEqual([expect.stringContaining(name)]);
+  });
 });
 
 describe('countEntries', () => {
@@ -33,6 +41,7 @@ describe('countEntries', () => {
     readonly #names = new Map([...'abc'].map((name, index) => [name, index]));
     readonly #numbers = new Map(Array.from({ length: 1000 }, (_, number) => [number, number]));
     readonly plain = { ids: ['a', 'b'] };
+    readonly slots = Array.from({ length: 64 }, (_, index) => (index < 3 ? 'undefined' : undefined));
     readonly outside = new Outside();
     readonly has: (name: string) => boolean;
 
@@ -48,6 +57,7 @@ describe('countEntries', () => {
     const [entries] = await countEntries([new Holder()], [Outside]);
     const sizes = Object.fromEntries(entries ?? []);
     expect(sizes).toMatchObject({ 'Holder.#names': [3], 'Holder.plain ids': [2], 'Holder.has seen': [5] });
+    expect(sizes['Holder.slots']).toEqual([3]);
     expect(sizes['Holder.#numbers']?.[0]).toBeGreaterThanOrEqual(250);
     expect(sizes['Holder.#numbers']?.[0]).toBeLessThanOrEqual(1000);
     expect(sizes).not.toHaveProperty(['Outside.ignored']);

@@ -1,6 +1,6 @@
 /** Compares the figures of the second half of a run with those of the first. */
 import type { Violation } from '../history/history.ts';
-import { cacheBytes, memtableBytes } from './draw.ts';
+import { cacheBytes, memtableBytes, partitions } from './draw.ts';
 
 export type Unit = 'bytes' | 'files' | 'entries';
 
@@ -17,6 +17,11 @@ export type Figures = ReadonlyMap<string, Figure>;
 /** A figure that grows steadily from 0 doubles in the second half. One that only varies stays within this factor, plus the slack. */
 const maxFactor = 1.25;
 const slack: Readonly<Record<Unit, number>> = { bytes: 128, files: 4, entries: 12 };
+
+/** After each round, a founder holds all ranges of the three lasting keyspaces. */
+const heldRanges = 3 * partitions;
+/** The key and the value of an `IncomingRangeRecord`. */
+const incomingRangeBytes = 18;
 
 /** The figures that may grow, each up to a limit of the product. */
 const namedBounds: readonly { readonly figure: RegExp; readonly max: number; readonly of: string }[] = [
@@ -41,6 +46,9 @@ const namedBounds: readonly { readonly figure: RegExp; readonly max: number; rea
     max: 32,
     of: 'the ranges of a topology that can move',
   },
+  // A founder has a record only for the ranges that it has once handed over and received again, and these become more.
+  { figure: /IncomingRanges\.#records$/, max: heldRanges, of: 'the ranges that a node holds' },
+  { figure: /^the taking records$/, max: heldRanges * incomingRangeBytes, of: 'the ranges that a node holds' },
   { figure: /JournalTail\.#entries$/, max: cacheBytes / 32 / 240, of: 'the last entries of a journal' },
   {
     figure: /: (History|SlowRequests|Window)\.|#ownReport\b/,

@@ -1,5 +1,13 @@
 /** Measures everything that could grow with the age of a cluster, for one half of a run. */
-import { decodeDataKey, decodeFrame, encodeTopologyRecord, type TopologyState } from '@kv/wire';
+import { noOperations } from '@kv/quorum';
+import {
+  decodeDataKey,
+  decodeFrame,
+  decodeRegisterValue,
+  encodeRegisterValue,
+  encodeTopologyRecord,
+  type TopologyState,
+} from '@kv/wire';
 import { storageKinds } from '@kv/wire/internal';
 import { frameIn } from '../cluster/greeted-frame.ts';
 import type { SimulatedNode } from '../cluster/simulated-node.ts';
@@ -46,7 +54,8 @@ export class Meter {
       const keyspace = kind === 'data' ? ` of keyspace ${decodeDataKey(key).keyspaceId}` : '';
       const name =
         kind === 'system' ? `the record ${textOf(key.subarray(systemNameAt))}` : `the ${kind} records${keyspace}`;
-      stored.set(name, (stored.get(name) ?? 0) + key.length + meta.length + (value?.length ?? 0));
+      const valueBytes = kind === 'acceptor' ? bytesWithoutMemory(value) : (value?.length ?? 0);
+      stored.set(name, (stored.get(name) ?? 0) + key.length + meta.length + valueBytes);
     }
     for (const [name, bytes] of stored)
       this.#notePeak(name, 'bytes', bytes - (name.includes('topology') ? bounded : 0));
@@ -87,4 +96,13 @@ function boundedBytesIn(state: TopologyState | undefined): number {
     ...(awaited && { awaited: [] }),
   };
   return encodeTopologyRecord(state).length - encodeTopologyRecord(without).length;
+}
+
+/**
+ * Returns the size of a register without the operations that it remembers. The format limits them to 64. They fill up slowly, because the
+ * register keeps the last operation of each actor, and the client takes a new actor after some jumps of the clocks.
+ */
+function bytesWithoutMemory(register: Uint8Array | undefined): number {
+  if (register === undefined || register.length === 0) return 0;
+  return encodeRegisterValue({ ...decodeRegisterValue(register), memory: noOperations }).length;
 }
