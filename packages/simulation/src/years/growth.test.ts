@@ -23,6 +23,12 @@ describe('checkGrowth', () => {
     ]);
   });
 
+  it('lets a node hold a few earlier rings, but not ever more', () => {
+    const rings = (count: number): Figure => ({ unit: 'entries', value: 32 * count, largest: 8 });
+    expect(found('a node: Placement.owners', rings(2), rings(4))).toEqual([]);
+    expect(found('a node: Placement.owners', rings(9), rings(9))).toEqual([expect.stringContaining('288 entries')]);
+  });
+
   it.each([
     ['a node: IncomingRanges.#records', 'entries', 24],
     ['the taking records', 'bytes', 432],

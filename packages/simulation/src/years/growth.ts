@@ -7,7 +7,7 @@ export type Unit = 'bytes' | 'files' | 'entries';
 export interface Figure {
   readonly unit: Unit;
   readonly value: number;
-  /** If the value is a sum: its largest part. A bound applies to each part. */
+  /** If the value is a sum: its largest part. */
   readonly largest?: number;
 }
 
@@ -23,8 +23,16 @@ const heldRanges = 3 * partitions;
 /** The key and the value of an `IncomingRangeRecord`. */
 const incomingRangeBytes = 18;
 
+interface NamedBound {
+  readonly figure: RegExp;
+  readonly max: number;
+  /** True if the bound applies to the whole figure, and not to each of its parts. */
+  readonly isTotal?: true;
+  readonly of: string;
+}
+
 /** The figures that may grow, each up to a limit of the product. */
-const namedBounds: readonly { readonly figure: RegExp; readonly max: number; readonly of: string }[] = [
+const namedBounds: readonly NamedBound[] = [
   {
     figure: / former$|Membership\.#former$/,
     max: 1024,
@@ -40,7 +48,9 @@ const namedBounds: readonly { readonly figure: RegExp; readonly max: number; rea
     max: 16,
     of: 'the partitions or keyspaces of a topology',
   },
-  // A node also holds a few earlier topologies, which may have moves. If a node kept ever more topologies, other figures would grow.
+  // Each cache of a node holds the topology of its last use. A ring has a list of three owners for each partition.
+  { figure: /: Placement\.owners$/, max: 8 * (1 + 3) * partitions, isTotal: true, of: 'eight rings in the caches' },
+  // These earlier topologies may have moves.
   {
     figure: /RingTopology\.(state (moving|owners)|#placed( owners)?)$/,
     max: 32,
@@ -62,8 +72,9 @@ export function checkGrowth(first: Figures, second: Figures): Violation[] {
   return [...second].flatMap(([name, { unit, value, largest = value }]) => {
     const bound = namedBounds.find(({ figure }) => figure.test(name));
     if (bound !== undefined) {
-      const message = `${name}: ${largest} ${unit} exceed the bound of ${bound.max} for ${bound.of}`;
-      return largest > bound.max ? { check: 'stays-bounded', operations: [], message } : [];
+      const bounded = bound.isTotal ? value : largest;
+      const message = `${name}: ${bounded} ${unit} exceed the bound of ${bound.max} for ${bound.of}`;
+      return bounded > bound.max ? { check: 'stays-bounded', operations: [], message } : [];
     }
     const before = first.get(name)?.value;
     if (before === undefined || value <= maxFactor * before + slack[unit]) return [];
