@@ -59,13 +59,11 @@ beforeEach(async () => {
   present = true;
   isMember = true;
   heard = [];
-  // A connection of the previous test may report its end late. That must not count in this test.
-  const reasons: string[] = [];
-  lost = reasons;
+  lost = [];
   causes = [];
   uses = [];
   closings = [];
-  frames = createFrameServer({}, reasons);
+  frames = createFrameServer({});
   server = createServer((_incoming, outgoing) => outgoing.end('http\n'));
   server.on('upgrade', (_incoming, socket, head) => frames.upgrade(socket, head));
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
@@ -77,21 +75,23 @@ afterEach(async () => {
 });
 
 /** The default hello timeout is longer than any test. */
-function createFrameServer(limits: { helloTimeoutMs?: number }, reasons: string[]): FrameServer {
+function createFrameServer(limits: { helloTimeoutMs?: number }): FrameServer {
+  // A connection may report its end after its test. That must not count in the lists of the next test.
+  const own = { heard, lost, causes, uses, closings };
   return new FrameServer({
     member: () => (present ? member : undefined),
     isMember: () => isMember,
-    heard: (from) => heard.push(from),
+    heard: (from) => own.heard.push(from),
     faults: {
       report: (_event, cause, more) => {
-        causes.push(cause);
-        reasons.push(String(more?.['reason']));
+        own.causes.push(cause);
+        own.lost.push(String(more?.['reason']));
       },
     },
     limiter: {
-      begin: () => uses.push('begin'),
-      end: () => uses.push('end'),
-      countClosing: (reason) => closings.push(reason),
+      begin: () => own.uses.push('begin'),
+      end: () => own.uses.push('end'),
+      countClosing: (reason) => own.closings.push(reason),
     },
     nameOf: (id) => `the name of ${id}`,
     helloTimeoutMs: 600_000,
@@ -279,7 +279,7 @@ describe('a misbehaving caller of FrameServer', () => {
 
   it('that sends no hello is disconnected after the timeout', async () => {
     frames.close();
-    frames = createFrameServer({ helloTimeoutMs }, lost);
+    frames = createFrameServer({ helloTimeoutMs });
     const startedAt = performance.now();
     const { frames: got } = await answerTo('');
     expect(performance.now() - startedAt).toBeGreaterThanOrEqual(helloTimeoutMs - 20);
