@@ -61,6 +61,16 @@ export class Meter {
       this.#notePeak(name, 'bytes', bytes - (name.includes('topology') ? bounded : 0));
   }
 
+  /** Call it after each step: a journal is trimmed once a minute, so a sample after each round may miss every peak. */
+  noteJournals(simulated: SimulatedNode): void {
+    const records = simulated.records().filter(({ key }) => key[0] === storageKinds.journal);
+    const bytes = records.reduce(
+      (sum, { key, meta, value }) => sum + key.length + meta.length + (value?.length ?? 0),
+      0,
+    );
+    this.#notePeak('the journal records', 'bytes', bytes);
+  }
+
   noteEntries(owner: string, entries: Entries): void {
     for (const [field, sizes] of entries) {
       const total = sizes.reduce((sum, size) => sum + size, 0);

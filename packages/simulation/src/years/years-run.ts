@@ -106,6 +106,7 @@ export class YearsRun extends ClusterRun {
         await this.#finish(application.workDuring(step));
         const newest = [...this.cluster.nodes.values()].at(-1)?.node;
         await this.#finish(Promise.all([newest && application.changeCartAt(newest), this.#lookLikeDashboard()]));
+        for (const founder of this.#turnover.founders) meter.noteJournals(founder);
         world.leap(leapMs);
       }
       await this.#finish(application.catchUp());
