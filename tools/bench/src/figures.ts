@@ -8,7 +8,6 @@ import { findWorkload } from './cluster/workloads/all-workloads.ts';
 import { plotElastic } from './elastic/elastic-plot.ts';
 import { type ElasticReport, makeElasticTables } from './elastic/elastic-report.ts';
 import { type LatencyReport, makeLatencyTable, plotLatency } from './latency/latency-report.ts';
-import { makeOverloadTable, type OverloadReport, plotOverload } from './overload/overload-report.ts';
 import { makeScaleTable, plotScale, type ScaleReport } from './scale/scale-report.ts';
 import { makeSkewTable, type SkewReport } from './skew/skew-suite.ts';
 import { makeStorageTable } from './storage/report/figures-table.ts';
@@ -34,7 +33,6 @@ const report = JSON.parse(readFileSync(file, 'utf8')) as
   | ClusterReport
   | ElasticReport
   | LatencyReport
-  | OverloadReport
   | ScaleReport
   | SkewReport
   | StorageReport
@@ -57,10 +55,6 @@ if (report.suite === 'autoscale') {
   const versions = Object.fromEntries(Object.entries(report.versions).filter(([name]) => name !== 'baseline'));
   writeTable('tools/bench/README.md', `${plot}\n\n${makeLatencyTable({ ...report, rows, versions })}`, 'latency');
   writeFileSync(join(root, 'tools/bench/latency.svg'), plotLatency(rows, report.perSecond));
-} else if (report.suite === 'overload') {
-  const plot = '![Successes against offered load, and against callers](overload.svg)';
-  writeTable('tools/bench/README.md', `${plot}\n\n${makeOverloadTable(report)}`, 'overload');
-  writeFileSync(join(root, 'tools/bench/overload.svg'), plotOverload(report.rows, report.effort));
 } else if (report.suite === 'scale') {
   const plot = '![Throughput by the number of nodes, beside linear scaling](scale.svg)';
   writeTable('tools/bench/README.md', `${plot}\n\n${makeScaleTable(report)}`, 'scale');
@@ -74,6 +68,6 @@ if (report.suite === 'autoscale') {
   writeTable('tools/bench/README.md', makeZonesTables(report), 'zones');
 } else {
   throw new Error(
-    `${file} is no report of the bench autoscale, cluster, elastic, latency, overload, scale, skew, storage or zones`,
+    `${file} is no report of the bench autoscale, cluster, elastic, latency, scale, skew, storage or zones`,
   );
 }

@@ -1,8 +1,8 @@
 /** The report of the bench `overload`: its targets, its tables and its plot. */
 import type { Missing } from '../cluster/installed.ts';
 import { median } from '../measurement/median.ts';
-import { describeMachine, type Findings, type Run } from '../report/describe.ts';
-import { alignColumns, formatDuration, formatNumber, formatRounds, markdownTable } from '../report/formatting.ts';
+import type { Findings, Run } from '../report/describe.ts';
+import { alignColumns, formatDuration, formatNumber } from '../report/formatting.ts';
 import { drawChart, type Point } from '../report/line-chart.ts';
 import { describeTargets, judge, type Target, type TargetResult } from '../report/targets.ts';
 import { capacityCallers, type Effort, type Phase, type Round } from './phases.ts';
@@ -55,21 +55,15 @@ function medians({ rounds }: Row, listOf: (round: Round) => readonly number[]): 
 /** The highest rate of any phase, or of the baseline. */
 const bestRate = (row: Row): number => Math.max(...medians(row, ratesOf));
 
-/** Returns the successes of each round under the load, as a share of the best rate. */
-function successShares(row: Row, load: Load): number[] {
-  const sharesOf = (round: Round): number[] =>
-    ratesOf(round).map((rate) => round[load].successesPerSecond && round[load].successesPerSecond / rate);
-  // The medians choose the best phase: the highest of a round's noisy rates would overstate the best rate.
-  const shares = medians(row, sharesOf);
-  const best = shares.indexOf(Math.min(...shares));
-  return row.rounds.flatMap((round) => sharesOf(round)[best] ?? []);
-}
-
 function figuresOf(row: Row, load: Load): Record<keyof typeof figures, number> {
   const overloads = row.rounds.map((round) => round[load]);
   const sum = (count: 'unknown' | 'succeeded'): number => overloads.reduce((all, one) => all + one[count], 0);
+  // The medians come first: the highest of a round's noisy rates would overstate the best rate.
+  const shares = medians(row, (round) =>
+    ratesOf(round).map((rate) => round[load].successesPerSecond && round[load].successesPerSecond / rate),
+  );
   return {
-    successes: median(successShares(row, load)) ?? 0,
+    successes: Math.min(...shares),
     unknown: sum('unknown') && (100 * sum('unknown')) / sum('succeeded'),
     recovery: median(overloads.map(({ recoverySeconds = Infinity }) => recoverySeconds)) ?? Infinity,
   };
@@ -153,32 +147,6 @@ export function describeConclusion(report: Findings<OverloadReport>): string[] {
     ...failures.map((failure) => `failed: ${failure}`),
     `plot: ${plot}`,
   ];
-}
-
-/** The table of the manual. Each cell has the figure at four times the capacity, and that with the crowd. */
-export function makeOverloadTable({ rows, effort, platform, startedAt, versions }: OverloadReport): string {
-  const lines = rows.map((row) => {
-    const both = (figure: keyof typeof figures, format: (value: number) => string): string =>
-      loads.map((load) => format(figuresOf(row, load)[figure])).join(' / ');
-    return [
-      `\`${row.workload}\``,
-      row.engine,
-      formatNumber(bestRate(row)),
-      loads.map((load) => formatRounds(successShares(row, load))).join(' / '),
-      both('unknown', (percent) => `${percent === 0 ? 0 : formatNumber(percent)} %`),
-      both('recovery', formatRecovery),
-    ];
-  });
-  const rounds = effort.rounds === 1 ? 'One round' : `Medians and ranges of ${effort.rounds} rounds`;
-  const programs = Object.entries(versions).map(([name, version]) => `${name} ${version}`);
-  return [
-    `Each cell has two figures: ${loads.map((load) => nameOf(load, effort)).join(' / ')}. ${rounds} on ${startedAt.slice(0, 10)}.`,
-    '',
-    ...markdownTable(['workload', 'system', 'best rate', ...Object.values(figures)], lines),
-    '',
-    `${describeMachine(platform)}.`,
-    `Programs: ${programs.join(', ')}.`,
-  ].join('\n');
 }
 
 /** Each workload has two panels: up to four times the capacity, and up to the crowd. */
