@@ -55,7 +55,7 @@ const options = {
     '--seconds N',
     'the length of healthy and of pauses; the others get two thirds',
     integer(3600),
-    30,
+    15,
     1,
   ),
   rounds: option('--rounds N', 'how often each system runs; the figures are medians', integer(100), 3, 1),
