@@ -1,9 +1,10 @@
-import { readFileSync } from 'node:fs';
+import { globSync, readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
 
 const read = (path: string) => readFileSync(new URL(path, import.meta.url), 'utf8');
 const figuresOf = (name: string) => read('../README.md').split(`figures:${name} -->`)[1]!;
 const readme = read('../../../README.md');
+const { engines } = JSON.parse(read('../../../package.json')) as { engines: { node: string } };
 
 /** Returns the cells that follow the first one in a row of a table, without their ranges. */
 function rowOf(text: string, first: string): string[] {
@@ -31,10 +32,22 @@ it.each(['benchmark', 'zones'])(
   'measured %s with the release, the Node and the processor that the README names',
   (name) => {
     const [, release, node, processor] = /We measured (\S+) on Node (\d+),.* two cores of an? (.*?)\./.exec(readme)!;
-    const { engines } = JSON.parse(read('../../../package.json')) as { engines: { node: string } };
     expect(engines.node).toMatch(`>=${node}.`);
     expect(figuresOf(name)).toContain(`Programs: ours ${release},`);
     expect(figuresOf(name)).toContain(`Node ${node}.`);
     expect(figuresOf(name).replaceAll('(R)', '')).toContain(`2 × ${processor}`);
   },
 );
+
+it('measured each figure of the manual with the major version of Node that the product needs', () => {
+  const pages = globSync(['docs/**/*.md', '{packages,tools}/*/README.md', 'packages/*/docs/*.md'], {
+    cwd: new URL('../../..', import.meta.url),
+  });
+  const named = pages.flatMap((page) =>
+    (read(`../../../${page}`).match(/<!-- figures:[\s\S]*?<!-- \/?figures:/g) ?? []).flatMap((figures) =>
+      Array.from(figures.matchAll(/Node(?:\.js)? v?(\d+)/g), ([, major]) => ({ page, major })),
+    ),
+  );
+  expect(named.map(({ page }) => page)).toContain('packages/lsm-storage/docs/speed.md');
+  expect(named.filter(({ major }) => !engines.node.startsWith(`>=${major}.`))).toEqual([]);
+});
