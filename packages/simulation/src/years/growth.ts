@@ -56,7 +56,7 @@ const namedBounds: readonly NamedBound[] = [
     max: 32,
     of: 'the ranges of a topology that can move',
   },
-  // A founder has a record only for the ranges that it has once handed over and received again, and these become more.
+  // A founder gains a record for each range that it hands over and receives again. So the count rises until every range has a record.
   { figure: /IncomingRanges\.#records$/, max: heldRanges, of: 'the ranges that a node holds' },
   { figure: /^the taking records$/, max: heldRanges * incomingRangeBytes, of: 'the ranges that a node holds' },
   { figure: /JournalTail\.#entries$/, max: cacheBytes / 32 / 240, of: 'the last entries of a journal' },

@@ -109,7 +109,7 @@ function boundedBytesIn(state: TopologyState | undefined): number {
 }
 
 /**
- * Returns the size of a register without the operations that it remembers. The format limits them to 64. They fill up slowly, because the
+ * Returns the size of a register without its memory of operations, which the format limits to 64. That memory grows slowly, because the
  * register keeps the last operation of each actor, and the client takes a new actor after some jumps of the clocks.
  */
 function bytesWithoutMemory(register: Uint8Array | undefined): number {
