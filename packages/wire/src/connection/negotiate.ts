@@ -23,7 +23,7 @@ export const features = {
 export const allFeatures = 0x3fff_3fff;
 
 /** The number of this release in a node's hello. Each release that adds a message or a field raises it by one. */
-export const thisRelease = 12;
+export const thisRelease = 13;
 
 /** The oldest release whose nodes work with the nodes and clients of this one. */
 export const oldestRelease = 11;

@@ -55,7 +55,7 @@ describe('in a cluster with nodes of other releases', () => {
     };
     expect(handshake.knowsRelease(idOf(2), 10)).toBe(false);
     expect(knownAfter({ ...helloWithout(0), highestProtocol: 11 })).toEqual([10, 11]);
-    expect(knownAfter(helloWithout(0))).toEqual([10, 11, 12]);
+    expect(knownAfter(helloWithout(0))).toEqual([10, 11, 12, 13]);
   });
 
   it('check refuses a node that lacks a feature which the topology requires, even if that feature has the highest bit', () => {
