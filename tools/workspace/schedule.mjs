@@ -3,7 +3,7 @@
  * without a processor. Tests in virtual time never wait, and have no deadlines. So these run in the background, at a low priority: they
  * get the processor time that the others leave.
  */
-import { availableParallelism } from 'node:os';
+import { availableParallelism, totalmem } from 'node:os';
 
 /**
  * @typedef {object} Part one run of Vitest
@@ -12,6 +12,9 @@ import { availableParallelism } from 'node:os';
  * @property {readonly string[]} filter arguments of Vitest that select its files
  * @property {boolean} isBackground
  */
+
+/** About the most memory that a worker of a part in the background takes. */
+const workerBytes = 2 ** 30;
 
 /** The slowest parts start first, so that none runs alone at the end. A part that is not listed runs last, with real clocks. */
 const withRealClocks = [
@@ -94,22 +97,37 @@ function splitByFolders({ name: project, folder }, files) {
 }
 
 /**
+ * A part in the background may use all processors but one, because it is often the last to end. Half of the memory stays for the tests
+ * with real clocks, and for lint.
+ *
  * @template Result
  * @param {readonly Part[]} parts started in this order
- * @param {(part: Part) => Promise<Result>} run
+ * @param {(part: Part, workers: number) => Promise<Result>} run
+ * @param {{ processors: number, memoryBytes: number }} machine
  * @returns {Promise<Result[]>}
  */
-export async function runParts(parts, run, processors = availableParallelism()) {
+export async function runParts(parts, run, { processors, memoryBytes } = thisMachine()) {
   /** @type {Result[]} */
   const results = [];
-  /** @type {(isBackground: boolean, lanes: number) => Promise<unknown>} */
-  const runQueue = (isBackground, lanes) => {
+  /** @type {(isBackground: boolean, lanes: number, workers: number) => Promise<unknown>} */
+  const runQueue = (isBackground, lanes, workers) => {
     const waiting = parts.filter((part) => part.isBackground === isBackground).values();
     const lane = async () => {
-      for (const part of waiting) results.push(await run(part));
+      for (const part of waiting) results.push(await run(part, workers));
     };
-    return Promise.all(Array.from({ length: Math.min(lanes, 4) }, lane));
+    return Promise.all(Array.from({ length: lanes }, lane));
   };
-  await Promise.all([runQueue(false, processors + 1), runQueue(true, processors)]);
+  const backgroundLanes = Math.min(processors, 2);
+  const workersInMemory = Math.floor(memoryBytes / 2 / workerBytes / backgroundLanes);
+  const workers = Math.max(1, Math.min(processors - 1, workersInMemory));
+  await Promise.all([runQueue(false, Math.min(processors + 1, 4), 1), runQueue(true, backgroundLanes, workers)]);
   return results;
+}
+
+/** In a container, only the limit of its memory counts. */
+function thisMachine() {
+  return {
+    processors: availableParallelism(),
+    memoryBytes: Math.min(totalmem(), process.constrainedMemory() || Infinity),
+  };
 }

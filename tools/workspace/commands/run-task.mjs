@@ -48,7 +48,7 @@ const tasks = {
   },
   // `main` has done it.
   install: () => Promise.resolve(0),
-  count: () => Promise.resolve(reportAllRuns()),
+  count: (stages) => Promise.resolve(reportAllRuns(stages)),
   'one-loopback': async () => (await import('./run-tests.mjs')).runLoopbackTests(),
   soak,
   pack: packPackages,

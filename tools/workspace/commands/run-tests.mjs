@@ -64,10 +64,10 @@ export async function main(argv) {
   // An interrupt may reject it long before it is awaited.
   rules.catch(() => undefined);
   const parts = planParts(listProjects(), isLongOnly ? (folder) => listTaggedFiles(folder, 'thorough') : undefined);
-  const tests = await runParts(parts, async (part) => {
+  const tests = await runParts(parts, async (part, workers) => {
     // These tests write Nx's graph of projects, which lint reads.
     if (part.name === 'workspace') await rules;
-    return show(`tests of ${part.name}`, () => runTests(part, isBuilt, selection, seed));
+    return show(`tests of ${part.name}`, () => runTests(part, isBuilt, selection, { workers, seed }));
   });
   // The quick run has counted the build.
   const builds = isLongOnly ? { ...built, passed: 0 } : built;
@@ -77,12 +77,13 @@ export async function main(argv) {
 
 /** For `.ci/one-loopback`. @returns {Promise<number>} the exit code */
 export async function runLoopbackTests() {
+  const built = await show('build, types and bundles', buildAll);
   const tests = [];
   for (const { name, folder } of listProjects()) {
     const part = { name: `one-loopback-${name}`, folder, filter: listLoopbackFiles(folder), isBackground: false };
     if (part.filter.length > 0) tests.push(await show(`tests of ${part.name}`, () => runTests(part, true, 'all')));
   }
-  const total = sumResults(tests, false);
+  const total = sumResults([{ ...built, passed: 0 }, ...tests], false);
   saveResults('one-loopback', total);
   for (const line of describeResults(total)) progress.line(line);
   return total.failures.length === 0 ? 0 : 1;
@@ -146,15 +147,15 @@ async function checkWith(name, tool, argv, options) {
  * @param {import('../schedule.mjs').Part} part
  * @param {boolean} isBuilt true if the tests can use the built files and the bundles
  * @param {Selection} selection
- * @param {string} [seed] shuffles the files
+ * @param {{ workers?: number, seed?: string | undefined }} [settings] `seed` shuffles the files
  * @returns {Promise<TestResults>}
  */
-async function runTests({ name, folder, filter, isBackground }, isBuilt, selection, seed) {
+async function runTests({ name, folder, filter, isBackground }, isBuilt, selection, { workers = 1, seed } = {}) {
   const isLongOnly = selection === 'long';
   const label = isLongOnly ? `long-${name}` : name;
   const [reportFile, timesFile] = [join(scratch, `test-${label}.json`), join(scratch, `times-${label}.json`)];
   for (const file of [reportFile, timesFile]) rmSync(file, { force: true });
-  const options = ['run', '--allowOnly=false', '--passWithNoTests=false', '--maxWorkers=1'];
+  const options = ['run', '--allowOnly=false', '--passWithNoTests=false', `--maxWorkers=${workers}`];
   if (isBuilt) options.push('--mode=built');
   if (isLongOnly) options.push('--tagsFilter=thorough');
   if (seed !== undefined) options.push('--sequence.shuffle.files', `--sequence.seed=${seed}`);

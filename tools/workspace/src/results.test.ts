@@ -11,6 +11,7 @@ import {
   sumBothRuns,
   sumResults,
 } from '../results.mjs';
+import { sumStages } from '../saved-results.mjs';
 
 interface VitestFile {
   name: string;
@@ -159,6 +160,23 @@ describe('the quick and the long run', () => {
     ['/w/a.test.ts has long tests that neither run has started', run, { ...run, longTests: { '/w/a.test.ts': 1 } }],
   ])('fail together with: %s', (name, quick, long) => {
     expect(sumBothRuns(quick, long).failures).toMatchObject([{ name }]);
+  });
+});
+
+describe('the stages of CI', () => {
+  const saved = {
+    quick: { passed: 2, failures: [], skipped: [], longTests: { '/w/a.test.ts': 1 } },
+    long: { passed: 3, failures: [], skipped: [], longTests: {} },
+  };
+
+  it.each([
+    [['quick'], 2, []],
+    [['long'], 3, []],
+    [['quick', 'long'], 5, ['/w/a.test.ts has long tests that neither run has started']],
+    [['long', 'new-user'], 3, ['new user: npm test ended without results']],
+  ])('count only the runs of %j', (stages, passed, names) => {
+    const total = sumStages(stages, (run) => (run === 'quick' || run === 'long' ? saved[run] : undefined));
+    expect(total).toMatchObject({ passed, failures: names.map((name) => ({ name })) });
   });
 });
 

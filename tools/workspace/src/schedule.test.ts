@@ -36,9 +36,28 @@ it('runs each part once: on two processors three with real clocks, beside two in
     running[kind] -= 1;
     return name;
   };
-  expect((await runParts(parts, run, 2)).sort()).toEqual(parts.map(({ name }) => name).sort());
+  expect((await runParts(parts, run, { processors: 2, memoryBytes: 2 ** 35 })).sort()).toEqual(
+    parts.map(({ name }) => name).sort(),
+  );
   expect(most).toEqual({ realClocks: 3, background: 2 });
 });
+
+it.each([
+  [1, 32, 1],
+  [2, 32, 1],
+  [8, 32, 7],
+  [8, 16, 4],
+  [8, 2, 1],
+])(
+  'with %d processors and %d GiB, gives %d workers to a part in the background, and one to each other part',
+  async (processors, gibibytes, workers) => {
+    const run = async ({ isBackground }: { isBackground: boolean }, given: number) =>
+      `${isBackground ? 'background' : 'real clocks'} ${given}`;
+    expect(new Set(await runParts(parts, run, { processors, memoryBytes: gibibytes * 2 ** 30 }))).toEqual(
+      new Set([`background ${workers}`, 'real clocks 1']),
+    );
+  },
+);
 
 it('the soak finds the tests that CI leaves to it', () => {
   expect(listSoakFiles()).toContainEqual({ folder: 'test-e2e', file: 'src/redis/kill.test.ts' });
