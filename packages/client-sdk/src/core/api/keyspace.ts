@@ -11,6 +11,7 @@ import {
   type CopiedWrite,
   isAsync,
   type Many,
+  orderOf,
   resultsOf,
   settleAll,
   writeAll,
@@ -257,14 +258,14 @@ export class Keyspace<Value = unknown, Input = Value, ListedKey extends Key = Ke
 
   /**
    * Runs many operations at once, and returns an outcome for each, in their order. It is not a transaction: some may
-   * succeed and others fail. Writes to one key keep their order, but a read of that key may come before or after them.
+   * succeed and others fail. The operations of one key run in their order, also after one of them has failed.
    */
   async batch(
     operations: readonly BatchOperation<Input>[],
     options: BatchOptions = {},
   ): Promise<Outcome<BatchResult<Value>>[]> {
     checkOptions(options);
-    return await settleAll(operations, (operation) => this.#toRun(operation, options));
+    return await settleAll(operations, (operation) => this.#toRun(operation, options), orderOf(operations));
   }
 
   /**

@@ -76,6 +76,19 @@ describe('a batch', () => {
     expect(cluster.nodes.flatMap((node) => node.got('get'))).toMatchObject([{ r: 1 }]);
   });
 
+  it('runs other keys while one key waits, and runs a write after the get before it has failed', async () => {
+    cluster.everywhere((message) => (message.type === 'get' ? 'silence' : serve(message)));
+    const writes = Array.from({ length: 100 }, () => ({ type: 'delete', key: 'slow' }) as const);
+    const batch = kv
+      .keyspace()
+      .batch([{ type: 'get', key: 'slow' }, ...writes, { type: 'delete', key: 'other' }], { timeoutMs: 500 });
+    await cluster.settle(new Promise<void>((resolve) => cluster.time.set(100, resolve)));
+    expect(cluster.nodes.flatMap((node) => node.got('delete').map(({ key }) => textOf(key)))).toEqual(['other']);
+    const [read, ...deleted] = await cluster.settle(batch);
+    expect(read).toMatchObject({ error: { code: 'TIMEOUT' } });
+    expect(deleted.filter(({ ok }) => ok)).toHaveLength(101);
+  });
+
   it('keeps the outcomes of the other keys when a schema throws for one key', async () => {
     cluster.everywhere(serve);
     const schema: StandardSchema<unknown, string> = {

@@ -3,8 +3,9 @@
  * would have to forward most of a batch. Each operation goes straight to a replica of its key, and is stamped, retried
  * and answered on its own. The frames of one turn of the event loop share one write to the socket.
  */
+import { type KeyedOperation, runInKeyOrder } from '@kv/wire/internal';
 import { asKvError, atCaller, KvError, type Outcome } from '../values/errors.ts';
-import { type Key, keyText } from '../values/key.ts';
+import { type Key, keyName, keyText } from '../values/key.ts';
 import { checkArray, wrongType } from '../values/option-names.ts';
 import type { DeleteOptions, ReadOptions, SetOptions } from '../values/options.ts';
 import type { WriteResult } from '../values/receipt.ts';
@@ -49,22 +50,32 @@ export const concurrency = 64;
  * Returns the outcomes of the operations, in their order. An unexpected error becomes the outcome of its
  * operation.
  * @param take called for all items at once; the functions that it returns run with limited concurrency
+ * @param order for each item, its place among the operations of its key. Default: no operation waits for another
  */
 export async function settleAll<Item, Result>(
   items: readonly Item[],
   take: (item: Item) => () => Promise<Result>,
+  order?: readonly (KeyedOperation | undefined)[],
 ): Promise<Outcome<Result>[]> {
   checkArray(items);
   const runs = Array.from(items, (item) => taken(() => take(item)));
-  const outcomes: Outcome<Result>[] = [];
-  let next = 0;
-  const worker = async (): Promise<void> => {
-    for (let index = next++; index < runs.length; index = next++) {
-      outcomes[index] = await settle(runs[index] as () => Promise<Result>);
-    }
-  };
-  await Promise.all(Array.from({ length: Math.min(concurrency, runs.length) }, worker));
-  return withCallersStack(outcomes);
+  const run = (index: number): Promise<Outcome<Result>> => settle(runs[index] as () => Promise<Result>);
+  return withCallersStack(await runInKeyOrder(order ?? runs.map(() => undefined), concurrency, run));
+}
+
+/**
+ * Orders the gets of each key against its writes. Consecutive writes form a group, because the key's queue keeps their order, and can send
+ * them together. So a batch needs no order unless it has both gets and writes.
+ * @throws KvError INVALID_KEYS
+ */
+export function orderOf(operations: readonly BatchOperation<unknown>[]): (KeyedOperation | undefined)[] | undefined {
+  checkArray(operations);
+  const isGet = (operation: BatchOperation<unknown> | undefined): boolean => operation?.type === 'get';
+  if (operations.every(isGet) || !operations.some(isGet)) return undefined;
+  return Array.from(operations, (operation: BatchOperation<unknown> | undefined) => {
+    const key = operation && keyName(operation.key);
+    return typeof key === 'string' ? { key, group: isGet(operation) ? 'get' : 'write' } : undefined;
+  });
 }
 
 export type Many<Item> = Iterable<Item> | AsyncIterable<Item>;

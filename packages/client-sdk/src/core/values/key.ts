@@ -47,6 +47,15 @@ export function decodeKey(key: Uint8Array): Key {
   }
 }
 
+/** Returns the same text for both forms of a key, and undefined for a value that is no key. */
+export function keyName(key: Key): string | undefined {
+  if (typeof key === 'string') return key;
+  if (!isBytes(key)) return undefined;
+  const decoded = decodeKey(key);
+  // No valid text key has half a surrogate pair.
+  return typeof decoded === 'string' ? decoded : `\ud800${toBase64url(key)}`;
+}
+
 /** Formats a key for an error message. */
 export function keyText(key: Key): string {
   if (typeof key === 'string') return JSON.stringify(key);

@@ -12,8 +12,8 @@ export const describeBatch: DescribeRouteOptions = {
   summary: 'Run many independent operations',
   description:
     `Up to ${maxOperations} gets, puts and deletes, in a body of at most 1 MiB. No transaction: each has its own outcome, ` +
-    'some may be done and others not, and two on one key may be done in any order. Gets whose values come to more than ' +
-    `1 MiB together are refused with \`ANSWER_TOO_LARGE\`. ${notIdempotent}`,
+    'some may be done and others not. The operations of one key run in order. Gets whose values come to more than ' +
+    `1 MiB together are refused with \`ANSWER_TOO_LARGE\`, and so are later writes of their keys. ${notIdempotent}`,
   operationId: 'batch',
   tags: ['keys'],
   parameters: [

@@ -160,6 +160,31 @@ describe('a batch over HTTP', () => {
     expect(codes[0]).toBe(200);
     expect(results.at(-1)).toMatchObject({ status: 413, problem: { code: 'ANSWER_TOO_LARGE' } });
   });
+
+  it('does not delete a value whose get did not fit into the answer', async () => {
+    const value = { text: 'x'.repeat(700_000) };
+    for (const key of ['taken', 'kept']) await batch([{ type: 'put', key, value }]);
+    const gets = Array.from({ length: 32 }, () => ({ type: 'get', key: 'taken' }));
+    const results = await batch([...gets, { type: 'get', key: 'kept' }, { type: 'delete', key: 'kept' }]);
+    expect(results.slice(-2)).toMatchObject([
+      { problem: { code: 'ANSWER_TOO_LARGE' } },
+      { problem: { code: 'ANSWER_TOO_LARGE', outcome: 'rejected' } },
+    ]);
+    expect(await batch([{ type: 'get', key: 'kept' }])).toMatchObject([{ status: 200 }]);
+  });
+
+  it.each(['default', 'strong'])('runs the operations of one key in order in %s, in either encoding', async (keyspace) => {
+    const numbers = [1, 2, 3, 4, 5];
+    const operations = numbers.flatMap((json) => [
+      { type: 'put', key: 'é', value: { json: 0 } },
+      { type: 'put', key: 'é', value: { json } },
+      { type: 'get', key: Buffer.from('é').toString('base64url'), encoding: 'base64url' },
+      { type: 'delete', key: 'é' },
+      { type: 'get', key: 'é' },
+    ]);
+    const gets = (await batch(operations, { keyspace })).filter(({ type }) => type === 'get');
+    expect(gets).toMatchObject(numbers.flatMap((json) => [{ value: { json } }, { status: 404 }]));
+  });
 });
 
 describe('an invalid batch', () => {

@@ -1,5 +1,6 @@
-/** Runs the operations of a batch, several at a time, and returns each outcome as JSON. */
+/** Runs the operations of a batch, several at a time and those of one key in order, and returns each outcome as JSON. */
 import type { Caller, Entrance, GetRequest, GetResult, KeyWrite, RequestOptions } from '@kv/cluster-node';
+import { type KeyedOperation, runInKeyOrder } from '@kv/wire/internal';
 import { Problem, withOutcome } from '../../../base/problem-details.ts';
 import { readKeyForm, readValueForm, valueForm } from '../keys/json-forms.ts';
 import { type NameOf, readAnswer } from '../keys/key-answers.ts';
@@ -43,6 +44,8 @@ export class BatchRun {
   #readBytes = 0;
   /** The size of the same values as JSON, which can be six times as much. */
   #encodedBytes = 0;
+  /** The keys with a get that the client must send again. A later write would change the value that this get was meant to read. */
+  readonly #postponed = new Set<string>();
 
   constructor(dependencies: BatchRunDependencies, options: BatchOptions) {
     this.#dependencies = dependencies;
@@ -51,26 +54,26 @@ export class BatchRun {
   }
 
   /** The outcomes in the order of the operations. They are bytes, so that they take no room on the heap. */
-  async all(operations: readonly BatchOperation[]): Promise<Buffer[]> {
-    const outcomes: Buffer[] = [];
-    let next = 0;
-    const worker = async (): Promise<void> => {
-      for (let index = next++; index < operations.length; index = next++) {
-        outcomes[index] = await this.#outcomeOf(operations[index] as BatchOperation);
-      }
-    };
-    await Promise.all(Array.from({ length: Math.min(atOnce, operations.length) }, worker));
-    return outcomes;
+  all(operations: readonly BatchOperation[]): Promise<Buffer[]> {
+    const order = operations.map(placeOf);
+    const run = (index: number): Promise<Buffer> =>
+      this.#outcomeOf(operations[index] as BatchOperation, (order[index] as KeyedOperation).key);
+    return runInKeyOrder(order, atOnce, run);
   }
 
-  async #outcomeOf(operation: BatchOperation): Promise<Buffer> {
+  async #outcomeOf(operation: BatchOperation, keyName: string): Promise<Buffer> {
     try {
+      if (operation.type !== 'get' && this.#postponed.has(keyName)) {
+        const detail = 'an earlier get of this key did not fit into the answer: send both in another request';
+        throw new Problem('ANSWER_TOO_LARGE', detail, withOutcome('rejected'));
+      }
       const answer = await this.#run(operation);
       const { headers, value } = answer;
       const text = value && `,"value":${this.#encodeValue(String(headers['content-type']), value)}`;
       return encodeOutcome(operation, answer, text);
     } catch (error) {
       const problem = this.#dependencies.problemOf(error);
+      if (problem.code === 'ANSWER_TOO_LARGE') this.#postponed.add(keyName);
       const { status, headers } = problem;
       return encodeOutcome(operation, { status, headers }, `,"problem":${problem.toBody().trim()}`);
     }
@@ -119,6 +122,12 @@ export class BatchRun {
     this.#readBytes += value.length;
     return { status, headers, value };
   }
+}
+
+/** Gets of one key may run together. Its writes may not, because a coordinator retries and forwards each on its own. */
+function placeOf({ type, key, encoding }: BatchOperation): KeyedOperation {
+  const bytes = Buffer.from(key, encoding);
+  return { key: bytes.toString('latin1'), group: type === 'get' ? type : undefined };
 }
 
 /** The value that the operation writes, or a deletion. @throws Problem INVALID_VALUE, INVALID_TTL */
