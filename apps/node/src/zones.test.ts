@@ -94,9 +94,9 @@ describe.each(keyspaces)('in the keyspace %s', (name) => {
     return { status: answer.statusCode, headers: answer.headers, body: await buffer(answer) };
   };
 
-  it('a GET that accepts zstd gets the stored bytes, with the same ETag', async () => {
+  it('a GET that names zstd first gets the stored bytes, with the same ETag', async () => {
     const { etag } = (await ask('GET', {})).headers;
-    const { headers, body } = await ask('GET', { 'accept-encoding': 'gzip, ZSTD;q=0.5' });
+    const { headers, body } = await ask('GET', { 'accept-encoding': 'ZSTD;q=0.5, gzip' });
     expect(headers).toMatchObject({ etag, vary: 'accept-encoding', 'content-encoding': 'zstd' });
     expect(zstdDecompressSync(body).toString()).toBe(textOf(keys[0]!));
     const again = await ask('GET', { 'accept-encoding': 'zstd', 'if-none-match': etag! });
@@ -106,6 +106,8 @@ describe.each(keyspaces)('in the keyspace %s', (name) => {
   it.each([
     ['GET', 'zstd;q=0, gzip'],
     ['GET', '*'],
+    ['GET', 'br, gzip, deflate, zstd'],
+    ['GET', 'gzip;q=0.5, zstd'],
     ['HEAD', 'zstd'],
   ])('a %s that accepts %s gets the length of the value itself', async (method, accepted) => {
     const { headers } = await ask(method, { 'accept-encoding': accepted });

@@ -26,9 +26,9 @@ it.each(['default', 'strong'])('each get of a batch in %s sees exactly the earli
   );
   const read = outcomes.flatMap((outcome) => {
     if (!outcome.ok) throw outcome.error;
-    return outcome.result.type === 'get' ? [outcome.result.entry.value] : [];
+    return outcome.result.type === 'get' ? [outcome.result.entry.found && outcome.result.entry.value] : [];
   });
-  expect(read).toEqual(numbers.flatMap((value) => [undefined, value]));
+  expect(read).toEqual(numbers.flatMap((value) => [false, value]));
 });
 
 it('a write that is called after a batch applies after the writes that wait in the batch', async () => {

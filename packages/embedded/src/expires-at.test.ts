@@ -124,3 +124,18 @@ it('touch without ttlMs applies the default of the keyspace', async () => {
   const entry = await kv.keyspace('expiring').getEntry('session');
   expect(entry.found && entry.expiresAt).toBeLessThan(later);
 });
+
+it('each call rounds a fractional time to live up', async () => {
+  const strong = kv.keyspace('strong');
+  const ttlMs = 60_000.25;
+  await strong.set('jitter/touch', 1);
+  await strong.touch('jitter/touch', { ttlMs });
+  await strong.set('jitter/set', 1, { ttlMs });
+  await strong.update('jitter/update', () => 1, { ttlMs });
+  await strong.increment('jitter/increment', 1, { ttlMs });
+  await strong.atomic().set('jitter/atomic', 1, { ttlMs }).commit();
+  await using _lock = await strong.lock('jitter/lock', { ttlMs });
+  const entries = await Array.fromAsync(strong.scan({ prefix: 'jitter/', values: false }));
+  expect(entries.map(({ expiresAt }) => Number.isInteger(expiresAt))).toEqual(Array(6).fill(true));
+  expect(await kv.keyspaces.ensure('jitter', { ttlMs: 0.25 })).toMatchObject({ ttlMs: 1 });
+});

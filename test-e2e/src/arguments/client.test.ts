@@ -179,7 +179,7 @@ it('each call of the client accepts an argument of another type, or throws a KvE
   await expect(accepted).toMatchFileSnapshot('../../testdata/accepted-arguments/client.txt');
 });
 
-it('null means the default for a cursor and for the limit of a scan', async () => {
+it('null means the default for a cursor and for the limit of a scan, and so does an empty cursor', async () => {
   await using kv = await openKv({ timeoutMs: 60_000 });
   await kv.keyspaces.create('notes', { changesKeptMs: 3_600_000 });
   const notes = kv.keyspace('notes');
@@ -187,5 +187,6 @@ it('null means the default for a cursor and for the limit of a scan', async () =
   const missing = null as never;
   expect(await notes.scanPage({ cursor: missing })).toEqual(await notes.scanPage());
   expect(await readFirst(notes.scan({ limit: missing }))).toMatchObject({ key: 'key' });
-  expect(await readFirst(notes.changes({ cursor: missing }))).toMatchObject({ type: 'set', key: 'key' });
+  for (const cursor of [missing, ''])
+    expect(await readFirst(notes.changes({ cursor }))).toMatchObject({ type: 'set', key: 'key' });
 });

@@ -15,24 +15,34 @@ describe('runInKeyOrder', () => {
     const keyed = fc.record({ key: fc.constantFrom('a', 'b', 'c'), group: fc.constantFrom('get', 'set', undefined) });
     const batches = fc.array(fc.option(keyed, { nil: undefined }), { maxLength: 20, size: 'max' });
     await fc.assert(
-      fc.asyncProperty(batches, fc.integer({ min: 1, max: 5 }), fc.infiniteStream(fc.nat()), async (batch, atOnce, picks) => {
-        const running = new Map<number, () => void>();
-        const ended = new Set<number>();
-        const results = runInKeyOrder(batch, atOnce, (index) => new Promise((end) => running.set(index, () => end(-index))));
-        while (ended.size < batch.length) {
-          const free = [...batch.keys()].filter(
-            (index) => !ended.has(index) && mustWait(batch[index], batch.slice(0, index)).every((each) => ended.has(each)),
+      fc.asyncProperty(
+        batches,
+        fc.integer({ min: 1, max: 5 }),
+        fc.array(fc.nat(), { minLength: 20 }),
+        async (batch, atOnce, picks) => {
+          const running = new Map<number, () => void>();
+          const ended = new Set<number>();
+          const results = runInKeyOrder(
+            batch,
+            atOnce,
+            (index) => new Promise((end) => running.set(index, () => end(-index))),
           );
-          expect(free).toEqual(expect.arrayContaining([...running.keys()]));
-          expect(running.size).toBe(Math.min(atOnce, free.length));
-          const [index, end] = [...running][(picks.next().value as number) % running.size]!;
-          running.delete(index);
-          ended.add(index);
-          end();
-          await turn();
-        }
-        expect(await results).toEqual(batch.map((_, index) => -index));
-      }),
+          while (ended.size < batch.length) {
+            const free = [...batch.keys()].filter(
+              (index) =>
+                !ended.has(index) && mustWait(batch[index], batch.slice(0, index)).every((each) => ended.has(each)),
+            );
+            expect(free).toEqual(expect.arrayContaining([...running.keys()]));
+            expect(running.size).toBe(Math.min(atOnce, free.length));
+            const [index, end] = [...running][picks[ended.size]! % running.size]!;
+            running.delete(index);
+            ended.add(index);
+            end();
+            await turn();
+          }
+          expect(await results).toEqual(batch.map((_, index) => -index));
+        },
+      ),
     );
   });
 

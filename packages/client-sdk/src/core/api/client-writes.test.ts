@@ -23,7 +23,7 @@ describe('a write', () => {
     await cluster.settle(other.keyspace().set('a', 'x', { ttlMs: 0 }));
     const said = cluster.nodes.flatMap((node) => node.got('put').map(({ ttlMs }) => ttlMs));
     expect(said).toEqual([0, 5000, 9000, 0]);
-    for (const ttlMs of [-1, 0.5, 2 ** 48, Number.NaN]) {
+    for (const ttlMs of [-1, -0.5, 2 ** 48, Number.NaN]) {
       expect(await cluster.failure(values.set('a', 'x', { ttlMs }))).toMatchObject({
         code: 'INVALID_TTL',
         retryable: false,

@@ -75,7 +75,7 @@ describe('keyspaces', () => {
     const ensure = (settings: NewKeyspace) => cluster.settle(kv.keyspaces.ensure('orders', settings));
     expect(await ensure({ ttlMs: 5, replicas: 3, sloppy: undefined })).toMatchObject({ differences: [] });
     expect(cluster.warnings).toEqual([]);
-    expect(await ensure({ ttlMs: 9, replicas: { berlin: 3 }, compressed: true })).toMatchObject({
+    expect(await ensure({ ttlMs: 4, replicas: { berlin: 3 }, compressed: true })).toMatchObject({
       ttlMs: 5,
       differences: ['ttlMs', 'replicas'],
     });
@@ -86,7 +86,7 @@ describe('keyspaces', () => {
   it('ensure throws if the existing keyspace lacks a requested guarantee, and ignores omitted settings', async () => {
     const [first] = cluster.topology().keyspaces;
     cluster.further.push({ ...first!, id: 2, name: 'expiring', mode: 'strong', sloppy: false, ttlMs: 5 });
-    const refused = { default: [{ ttlMs: 5 }, { sloppy: false }], expiring: [{ ttlMs: 0 }] };
+    const refused = { default: [{ ttlMs: 5 }, { sloppy: false }], expiring: [{ ttlMs: 0 }, { ttlMs: 6 }] };
     for (const [name, all] of Object.entries(refused)) {
       for (const settings of all) {
         const { code, message } = await cluster.failure(kv.keyspaces.ensure(name, settings));
@@ -187,7 +187,7 @@ describe('keyspaces', () => {
     ['orders', { replicas: 300 }],
     ['orders', { replicas: 1.5 }],
     ['orders', { ttlMs: -5 }],
-    ['orders', { ttlMs: 0.5 }],
+    ['orders', { ttlMs: -0.5 }],
     ['orders', { ttlMs: null }],
     ['orders', { mode: 'weak' }],
     ['orders', { sloppy: 'yes' }],

@@ -93,7 +93,8 @@ export class Keyspaces {
    * Creates a keyspace unless one has this name. An existing one stays as it is: `differences` names the given settings
    * that it lacks, and the process gets a warning.
    * @throws KvError as {@link create}; KEYSPACE_EXISTS only if the existing one lacks a guarantee of the given settings: it
-   *   has another mode or conflict rule, differs in whether values expire, or is sloppy despite `sloppy: false`
+   *   has another mode or conflict rule, differs in whether values expire, drops values sooner than `ttlMs` says, or is sloppy
+   *   despite `sloppy: false`
    */
   async ensure(
     name: string,
@@ -129,7 +130,9 @@ export class Keyspaces {
     if (keyspaceSettings.some((setting) => setting.isFixed && differences.includes(setting.name))) {
       throw new KvError('KEYSPACE_EXISTS', `${message}; mode and conflict cannot be changed`, { outcome: 'rejected' });
     }
-    const differsInExpiry = differences.includes('ttlMs') && !(settings.ttlMs && found.ttlMs);
+    // A shorter time only warns, so that an older version of a program can still start after `alter` has raised the time.
+    const asksForLess = !!settings.ttlMs && settings.ttlMs < found.ttlMs;
+    const differsInExpiry = differences.includes('ttlMs') && !asksForLess;
     if (differsInExpiry || (settings.sloppy === false && found.sloppy)) {
       const advice = 'change them with keyspaces.alter, or leave them out';
       throw new KvError('KEYSPACE_EXISTS', `${message}; ${advice}`, { outcome: 'rejected' });

@@ -31,7 +31,10 @@ export interface ChangesOptions extends WatchOptions {
   readonly start?: 'now' | undefined;
   /** False fetches only keys and metadata. Default true. */
   readonly values?: boolean | undefined;
-  /** The cursor of a change, from any process, with the same prefix and segment. Default: the present keys are listed first. */
+  /**
+   * The cursor of a change, from any process, with the same prefix and segment. Default, also for null and empty text: the present keys
+   * are listed first.
+   */
   readonly cursor?: string | null | undefined;
   /**
    * Gets a newer cursor while the prefix has no changes, after all earlier changes are processed. Store it as you store the cursor of a
@@ -80,7 +83,7 @@ export async function* changesOf<Value>(
   const prefix = encodePrefix(options.prefix ?? '');
   // Any node can serve a prefix watch, so a random key spreads the watchers over the nodes.
   const poller = new Poller(dependencies, keyspace, ports.random.bytes(8));
-  let handedOut = options.cursor ?? undefined;
+  let handedOut = options.cursor === '' ? undefined : (options.cursor ?? undefined);
   const feed = feedOptionsOf(options);
   const follower = new ChangesFollower({ prefix, feed, cursor: handedOut, encode: toBase64url, decode: decodeCursor });
   const stalls = stallReporter(options);

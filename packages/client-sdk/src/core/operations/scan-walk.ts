@@ -3,7 +3,7 @@
  * hand, because a generator function costs four times as much per entry.
  */
 import { atCaller } from '../values/errors.ts';
-import { wrongType } from '../values/option-names.ts';
+import { wrongNumber, wrongType } from '../values/option-names.ts';
 import type { ScanEntry, ScanOptions, ScanPage } from './scan.ts';
 
 /** The size of the first page: enough for a reader that wants a few keys, and small enough to waste little. */
@@ -31,8 +31,9 @@ async function* piecesOf<Value>(
 ): AsyncGenerator<Entries<Value>, void, undefined> {
   let found = 0;
   const left = countOf(options.limit) ?? Infinity;
+  if (left < 0) throw wrongNumber('limit must be at least 0, or be left out to scan all keys', left, 'INVALID_LIMIT');
   const pageSize = countOf(options.pageSize);
-  let next = left <= 0 ? undefined : fetch(Math.min(pageSize ?? firstPageEntries, left), undefined);
+  let next = left === 0 ? undefined : fetch(Math.min(pageSize ?? firstPageEntries, left), undefined);
   while (next !== undefined) {
     const page = await next;
     const { cursor, count } = page;

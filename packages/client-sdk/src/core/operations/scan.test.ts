@@ -208,15 +208,17 @@ describe('a scan', () => {
     expect(await collect({ pageSize: 3, limit: 4 })).toHaveLength(4);
     expect(asked().map(({ limit }) => limit)).toEqual([3, 3, 1, 1]);
     expect(await collect({ limit: 0 })).toEqual([]);
-    expect(await collect({ limit: -1 })).toEqual([]);
     const before = asked().length;
     expect(await collect({ pageSize: 10 }, 2)).toHaveLength(2);
     expect(asked().length - before).toBe(2);
   });
 
-  it('with a limit of NaN fails with INVALID_LIMIT instead of returning nothing', async () => {
-    await expect(collect({ limit: Number.NaN })).rejects.toMatchObject({ code: 'INVALID_LIMIT' });
-  });
+  it.each([Number.NaN, -1, -Infinity])(
+    'with a limit of %d fails with INVALID_LIMIT instead of returning nothing',
+    async (limit) => {
+      await expect(collect({ limit })).rejects.toMatchObject({ code: 'INVALID_LIMIT' });
+    },
+  );
 });
 
 describe('a scan over several pages', () => {

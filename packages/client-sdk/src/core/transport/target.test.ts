@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { KvError } from '../values/errors.ts';
-import { parseTarget, splitAddress } from './target.ts';
+import { parseTarget, parseWebTarget, splitAddress } from './target.ts';
 
 const pem = '-----BEGIN CERTIFICATE-----';
 
@@ -26,6 +26,13 @@ describe('parseTarget', () => {
     expect(parseTarget(parseTarget(text))).toEqual({ nodes: ['a:7400'], ...options });
   });
 
+  it.each([parseTarget, parseWebTarget])('ignores the rack over WebSocket, in build %#', (parse) => {
+    const plain = parse('ws://a:1?timeout=5');
+    for (const query of ['rack=a&timeout=5', 'timeout=5&rack=']) expect(parse(`ws://a:1?${query}`)).toEqual(plain);
+    expect(parse({ nodes: ['ws://a:1'], timeoutMs: 5, rack: 'a' })).toEqual(plain);
+    expect(parseWebTarget('kv://a:1?rack=a')).toEqual(parseWebTarget('kv://a:1'));
+  });
+
   it('accepts an object, and trims and deduplicates its nodes', () => {
     expect(parseTarget({ nodes: [' a:1 ', 'a:1'], timeoutMs: 10 })).toEqual({ nodes: ['a:1'], timeoutMs: 10 });
   });
@@ -42,7 +49,7 @@ describe('parseTarget', () => {
     'kv://a:1?compression=yes',
     'kv://a:1?rack=a&rack=b',
     'kv://a:1?rack=%',
-    'ws://a:1?rack=a',
+    'ws://a:1?data-centre=a',
     'kv://a:0',
     'kv://a:70000',
     'kv://a b:1',

@@ -24,7 +24,7 @@ export interface ConnectOptions {
   readonly dataCentre?: string | undefined;
   /**
    * The client's own rack or zone. Reads, watches and last-write-wins writes then prefer a node there, within the data centre that the
-   * client uses. In a URL: `?rack=a`. Not for WebSockets. Default: no preference.
+   * client uses. In a URL: `?rack=a`. It is ignored over WebSocket. Default: no preference.
    */
   readonly rack?: string | undefined;
   /**
@@ -88,9 +88,8 @@ export function parseTarget(given: ConnectTarget, credentials?: Credentials): Ta
   }
   // An empty rack only causes the warning for an unknown one: a pod whose zone is not known must still start.
   if (rack !== undefined && typeof rack !== 'string') throw wrongType('rack must be text', rack, 'INVALID_TARGET');
-  if (usesUrls && (dataCentre ?? rack) !== undefined) {
-    const name = dataCentre === undefined ? 'rack' : 'dataCentre';
-    throw invalid(`${name} must not be set with WebSockets: the client tries the URLs in order`);
+  if (usesUrls && dataCentre !== undefined) {
+    throw invalid('dataCentre must not be set with WebSockets: the client tries the URLs in order');
   }
   if (compression !== undefined && typeof compression !== 'boolean') {
     throw invalid(`compression must be true or false, got ${quote(String(compression))}`);
@@ -99,7 +98,7 @@ export function parseTarget(given: ConnectTarget, credentials?: Credentials): Ta
     ...checked,
     tls: usesUrls ? undefined : readTls(tls),
     ...(dataCentre !== undefined && { dataCentre }),
-    ...(rack !== undefined && { rack }),
+    ...(rack !== undefined && !usesUrls && { rack }),
     ...(compression !== undefined && { compression }),
   };
 }
@@ -140,9 +139,11 @@ function takeParameters(url: string): [rest: string, UrlParameters] {
   return [rest, parameters];
 }
 
-/** Like {@link parseTarget}, for runtimes that have only WebSockets: `host:port` becomes a URL. */
-export function parseWebTarget(target: ConnectTarget, credentials?: Credentials): Target {
-  const options = optionsIn(withoutUrl(target), credentials);
+/** Like {@link parseTarget}, for runtimes that have only WebSockets: `host:port` becomes a URL, and `rack` is ignored. */
+export function parseWebTarget(given: ConnectTarget, credentials?: Credentials): Target {
+  const target = withoutUrl(given);
+  const rest = typeof target === 'string' ? target.replace(/(?<=[?&])rack=[^&#]*&|[?&]rack=[^&#]*$/, '') : target;
+  const options = optionsIn(rest, credentials, [...optionNames.connect, 'rack']);
   const scheme = (options.tls ?? false) === false ? 'ws' : 'wss';
   const nodes = checkedTarget(options).nodes.map((node) => (isWebSocketUrl(node) ? node : `${scheme}://${node}`));
   return checkedTarget({ ...options, nodes });
@@ -159,7 +160,7 @@ type Credentials = Pick<ConnectOptions, 'tls' | 'token'>;
 function optionsIn(
   target: string | ConnectOptions,
   { tls = true, token }: Credentials = {},
-  names = optionNames.connect,
+  names: readonly string[],
 ): ConnectOptions {
   if (typeof target === 'object' && target !== null && 'nodes' in target) {
     checkOptions(target, names);

@@ -15,7 +15,11 @@ export const invalidTtl = (message: string): KvError => new KvError('INVALID_TTL
 export function checkedTtl(given: number | TemporalDuration): number {
   const ttlMs = ttlMsOf(given, invalidTtl);
   if (!(Number.isInteger(ttlMs) && ttlMs >= 0 && ttlMs <= maxTtlMs)) {
-    throw wrongNumber('a time to live must be a whole number from 1 to 2^48-1 ms, or 0 for ever', ttlMs, 'INVALID_TTL');
+    throw wrongNumber(
+      'a time to live must be a positive number of at most 2^48-1 ms, or 0 for ever',
+      ttlMs,
+      'INVALID_TTL',
+    );
   }
   refuseDate(ttlMs, 'subtract Date.now(), or pass it as expiresAt');
   return ttlMs;
@@ -32,11 +36,11 @@ export type WithDurations<Settings> = {
   readonly [Name in keyof Settings]: Settings[Name] | (Name extends `${string}Ms` ? TemporalDuration : never);
 };
 
-/** Replaces each Duration by its milliseconds. @throws KvError INVALID_TTL */
+/** Replaces each Duration by its milliseconds, and rounds `ttlMs` up. @throws KvError INVALID_TTL */
 export function inMilliseconds<Settings>(given: WithDurations<Settings>): Settings {
   let settings = given as Settings;
   for (const [name, value] of Object.entries(given ?? {})) {
-    if (!(name.endsWith('Ms') && isDuration(value))) continue;
+    if (name !== 'ttlMs' && !(name.endsWith('Ms') && isDuration(value))) continue;
     settings = {
       ...settings,
       [name]: name === 'ttlMs' ? ttlMsOf(value, invalidTtl) : millisecondsOf(name, value, invalidTtl),

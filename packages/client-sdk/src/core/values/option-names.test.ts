@@ -103,9 +103,12 @@ describe('the error for an invalid number', () => {
     ['the ttlMs of a keyspace', (ttlMs) => kv.keyspaces.create('a', { ttlMs })],
   ];
 
-  it.each(calls)('says that %s must be a whole number', async (_name, call) => {
-    expect((await cluster.failure(call(2.5 as never))).message).toMatch(/(whole number|integer) .*got 2\.5$/);
-  });
+  it.each(calls.filter(([name]) => !name.includes('ttlMs')))(
+    'says that %s must be a whole number',
+    async (_name, call) => {
+      expect((await cluster.failure(call(2.5 as never))).message).toMatch(/(whole number|integer) .*got 2\.5$/);
+    },
+  );
 
   it.each<(typeof calls)[number]>([
     ...calls,

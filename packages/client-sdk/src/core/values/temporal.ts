@@ -49,9 +49,12 @@ export function millisecondsOf<Other>(name: string, given: Other | TemporalDurat
   return seconds * 1000 + parts.milliseconds + (rest < 0 ? Math.floor(rest) : Math.ceil(rest));
 }
 
-/** As {@link millisecondsOf}, for a time to live. There 0 means for ever, which is the opposite of an empty Duration. */
+/**
+ * As {@link millisecondsOf}, for a time to live. There 0 means for ever, which is the opposite of an empty Duration. A positive fraction,
+ * as jitter produces, is rounded up.
+ */
 export function ttlMsOf<Other>(given: Other | TemporalDuration, refusal: Refusal): Other | number {
   const ms = millisecondsOf('a time to live', given, refusal);
   if (ms === 0 && given !== 0) throw refusal('a time to live must not be an empty Duration: write 0 for ever');
-  return ms;
+  return typeof ms === 'number' && ms > 0 ? Math.ceil(ms) : ms;
 }

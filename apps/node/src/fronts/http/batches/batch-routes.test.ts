@@ -173,18 +173,21 @@ describe('a batch over HTTP', () => {
     expect(await batch([{ type: 'get', key: 'kept' }])).toMatchObject([{ status: 200 }]);
   });
 
-  it.each(['default', 'strong'])('runs the operations of one key in order in %s, in either encoding', async (keyspace) => {
-    const numbers = [1, 2, 3, 4, 5];
-    const operations = numbers.flatMap((json) => [
-      { type: 'put', key: 'é', value: { json: 0 } },
-      { type: 'put', key: 'é', value: { json } },
-      { type: 'get', key: Buffer.from('é').toString('base64url'), encoding: 'base64url' },
-      { type: 'delete', key: 'é' },
-      { type: 'get', key: 'é' },
-    ]);
-    const gets = (await batch(operations, { keyspace })).filter(({ type }) => type === 'get');
-    expect(gets).toMatchObject(numbers.flatMap((json) => [{ value: { json } }, { status: 404 }]));
-  });
+  it.each(['default', 'strong'])(
+    'runs the operations of one key in order in %s, in either encoding',
+    async (keyspace) => {
+      const numbers = [1, 2, 3, 4, 5];
+      const operations = numbers.flatMap((json) => [
+        { type: 'put', key: 'é', value: { json: 0 } },
+        { type: 'put', key: 'é', value: { json } },
+        { type: 'get', key: Buffer.from('é').toString('base64url'), encoding: 'base64url' },
+        { type: 'delete', key: 'é' },
+        { type: 'get', key: 'é' },
+      ]);
+      const gets = (await batch(operations, { keyspace })).filter(({ type }) => type === 'get');
+      expect(gets).toMatchObject(numbers.flatMap((json) => [{ value: { json } }, { status: 404 }]));
+    },
+  );
 });
 
 describe('an invalid batch', () => {

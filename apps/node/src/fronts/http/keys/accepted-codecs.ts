@@ -6,11 +6,12 @@ import { parseAccept } from 'hono/utils/accept';
 const zstd = [valueCodecs.zstd];
 
 /**
- * Only a client that names `zstd` gets it: many that send `*` cannot decompress it. `HEAD` is how clients ask for the length of a value,
- * so it describes the value itself.
+ * Only a client that names `zstd` first gets it. HTTP libraries append `zstd` by themselves, and their programs do not expect it: they
+ * read the raw body, or pass the decoded body on with its headers. `HEAD` is how clients ask for the length of a value, so it describes
+ * the value itself.
  */
 export function acceptedCodecs({ method, headers }: IncomingMessage): readonly number[] | undefined {
-  const header = headers['accept-encoding']?.toLowerCase();
-  if (method !== 'GET' || header?.includes('zstd') !== true) return undefined;
-  return parseAccept(header).some(({ type, q }) => type === 'zstd' && q > 0) ? zstd : undefined;
+  const first = headers['accept-encoding']?.split(',', 1)[0]?.toLowerCase();
+  if (method !== 'GET' || first?.includes('zstd') !== true) return undefined;
+  return parseAccept(first).some(({ type, q }) => type === 'zstd' && q > 0) ? zstd : undefined;
 }

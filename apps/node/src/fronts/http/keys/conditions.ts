@@ -11,7 +11,10 @@ import { etag } from './key-answers.ts';
 
 export type ChangeCondition = NonNullable<ChangeRequest['condition']>;
 
-/** Entity tags as the client wrote them, weak ones with their `W/`. `*` matches any value. */
+/**
+ * Entity tags without their `W/`. A proxy that compresses marks a tag as weak, but the tag still names one version. So `If-Match` ignores
+ * the mark too, unlike in the RFC. `*` matches any value.
+ */
 type Tags = '*' | readonly string[];
 
 /** Tests the `ETag` of a key's value, which is undefined if the key has no value. */
@@ -30,7 +33,7 @@ export function isKnownToClient({ headers }: IncomingMessage, current: string | 
   }
   const text = headers['if-none-match'];
   const known = text === undefined ? undefined : readTags(text);
-  return known !== undefined && namesWeakly(known, current);
+  return known !== undefined && names(known, current);
 }
 
 /** @throws Problem INVALID_CONDITION if a header is neither `*` nor a list of entity tags */
@@ -64,32 +67,33 @@ export function refuseTags({ headers }: IncomingMessage): void {
 function matchTest({ 'if-match': text }: IncomingHttpHeaders): Test | undefined {
   if (text === undefined) return undefined;
   const tags = readTags(text) ?? refuse('If-Match', text);
-  // `If-Match` uses strong comparison, so a weak tag matches nothing.
-  return (current) => current !== undefined && (tags === '*' || tags.includes(current));
+  return (current) => current !== undefined && names(tags, current);
 }
 
 function noneMatchTest({ 'if-none-match': text }: IncomingHttpHeaders): Test | undefined {
   if (text === undefined) return undefined;
   const tags = readTags(text) ?? refuse('If-None-Match', text);
-  return (current) => current === undefined || !namesWeakly(tags, current);
+  return (current) => current === undefined || !names(tags, current);
 }
 
-function namesWeakly(tags: Tags, current: string): boolean {
-  return tags === '*' || tags.some((one) => one.replace(/^W\//, '') === current);
+function names(tags: Tags, current: string): boolean {
+  return tags === '*' || tags.includes(current);
 }
 
 /** Returns undefined if the text is neither `*` nor a list of tags. */
 function readTags(text: string): Tags | undefined {
   if (text.trim() === '*') return '*';
   const tags = text.match(tag);
-  return tags !== null && /^[\s,]*$/.test(text.replaceAll(tag, '')) ? tags : undefined;
+  return tags !== null && /^[\s,]*$/.test(text.replaceAll(tag, ''))
+    ? tags.map((one) => one.replace(/^W\//, ''))
+    : undefined;
 }
 
 const tag = /(?:W\/)?"[^"]*"/g;
 
 /** Returns the version if the header has exactly one tag and the tag is a version. Such a condition is the cheapest to check. */
 function onlyVersion(text: string | undefined): Version | undefined {
-  const only = /^\s*"([^",]*)"\s*$/.exec(text ?? '')?.[1];
+  const only = /^\s*(?:W\/)?"([^",]*)"\s*$/.exec(text ?? '')?.[1];
   try {
     return only === undefined ? undefined : parseVersion(only);
   } catch (error) {

@@ -159,7 +159,7 @@ const siblingsSchema = {
 export const describeGet: DescribeRouteOptions = {
   summary: 'Read a value',
   description:
-    'Answers with the bytes as they were written. With `Accept-Encoding: zstd`, a value that is stored compressed is sent so. ' +
+    'Answers with the bytes as they were written. If `Accept-Encoding` names `zstd` first, a compressed value is sent as it is stored. ' +
     '`HEAD` answers without the bytes, and with the length of the value itself.',
   operationId: 'getKey',
   tags: ['keys'],

@@ -186,7 +186,9 @@ describe('a key of a strong keyspace over HTTP', () => {
   it.each([
     [{ 'if-match': '*' }, 204, 200],
     [{ 'if-match': '"other" , ETAG' }, 204, 200],
-    [{ 'if-match': 'W/ETAG' }, 412, 412],
+    [{ 'if-match': 'W/ETAG' }, 204, 200],
+    [{ 'if-match': 'W/"other", W/ETAG' }, 204, 200],
+    [{ 'if-match': 'W/"other"' }, 412, 412],
     [{ 'if-match': '"other"' }, 412, 412],
     [{ 'if-none-match': '*' }, 412, 304],
     [{ 'if-none-match': '"other", W/ETAG' }, 412, 304],
