@@ -6,7 +6,7 @@ import { unpackRelease } from '../upgrade/release.ts';
 import { bestOf, type Comparison, type Figures, measures, rounded } from './judge.ts';
 import { runSituation, type Situation } from './run-situation.ts';
 
-const comparedVersions: readonly string[] = ['0.10.0', '0.11.0'];
+const comparedVersions: readonly string[] = ['0.11.0', '0.12.0'];
 
 /** By version. */
 export type ReleasedClients = ReadonlyMap<string, typeof connectWith>;

@@ -1,5 +1,5 @@
 /**
- * Makes the archive of a release that upgrade.test.ts begins with: `node test-e2e/src/upgrade/make-release.ts 4d88917 0.11.0`.
+ * Makes the archive of a release that upgrade.test.ts begins with: `node test-e2e/src/upgrade/make-release.ts bd60b80 0.12.0`.
  * Its own packages come from the commit, those of others stay outside.
  */
 import { execFileSync } from 'node:child_process';

@@ -13,7 +13,7 @@ import { makeTemporaryFolder } from '../temporary-folder.ts';
 import { expectOtherCallsWork } from './other-calls.ts';
 import { install, presentProgram, refusedVersion, unpackRelease } from './release.ts';
 
-const refusal = /node-\d runs a release before 0\.11\.0.* upgrade all nodes to 0\.11\.0 first, or stop all nodes/;
+const refusal = /node-\d runs a release before 0\.12\.0.* upgrade all nodes to 0\.12\.0 first, or stop all nodes/;
 
 const title = `refuses nodes of ${refusedVersion}, lets no server join across, and serves their data after a full stop`;
 
@@ -60,5 +60,5 @@ it(title, { timeout: 300_000 }, async () => {
   expect(load.complaints).toEqual([]);
   await using present = await connect(url);
   await expectOtherCallsWork(present);
-  await expectNoJoin(release.program, 'old', 'this server runs a release before 0.11.0');
+  await expectNoJoin(release.program, 'old', 'this server runs a release before 0.12.0');
 });

@@ -25,10 +25,10 @@ export interface Release {
 }
 
 /** The release from which the tests upgrade, and to which they roll back. */
-export const lastRelease = { version: '0.11.0', commit: '4d88917' } as const;
+export const lastRelease = { version: '0.12.0', commit: 'bd60b80' } as const;
 
 /** The newest release whose nodes are refused. */
-export const refusedVersion = '0.10.0';
+export const refusedVersion = '0.11.0';
 
 const commandScript = `#!/usr/bin/env node
 import { main } from './setup.js';

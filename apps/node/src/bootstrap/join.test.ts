@@ -38,20 +38,20 @@ async function started(config: Config): Promise<RunningNode> {
 const urlOf = (port: number | string, key: string): string =>
   `http://127.0.0.1:${port}/v1/keyspaces/default/keys/${key}`;
 
-it('a cluster rejects founders and joining nodes that run a release before 0.11.0, and does not add them', async () => {
+it('a cluster rejects founders and joining nodes that run a release before 0.12.0, and does not add them', async () => {
   cluster = await TestCluster.start({ nodes: 1 });
   const address = `127.0.0.1:${cluster.ports[0]}`;
   const refusal = { status: 409, body: { code: 'MEMBERS_TOO_OLD' } };
   const founding = { method: 'GET', path: foundingPath };
   const path = '/v1/cluster/members/00000000-0000-4000-8000-000000000099';
   const joining = { method: 'PUT', path, body: { address: '127.0.0.1:1' } };
-  for (const headers of [{}, { 'user-agent': 'kv-node/0.10.0' }]) {
+  for (const headers of [{}, { 'user-agent': 'kv-node/0.11.0' }]) {
     for (const request of [founding, joining]) {
       expect(await requestJson(address, { ...request, headers })).toMatchObject(refusal);
     }
   }
   expect(cluster.node(0).member.topology.state.members).toHaveLength(1);
-  for (const release of ['0.11.0', '0.50.0', '1.0.0']) {
+  for (const release of ['0.12.0', '0.50.0', '1.0.0']) {
     const headers = { 'user-agent': `kv-node/${release}` };
     expect(await requestJson(address, { ...founding, headers })).toMatchObject({ status: 200 });
   }
@@ -60,9 +60,9 @@ it('a cluster rejects founders and joining nodes that run a release before 0.11.
 const reported = (name: string, version: string) => ({ name, state: 'reported', version });
 
 it.each([
-  ['a node of 0.10.0', 200, [reported('a', '0.11.0'), reported('b', '0.10.0')], /^b runs .* or stop all nodes/],
-  ['no route for versions', 404, [], /runs a release before 0\.11\.0/],
-  ['a silent node', 200, [reported('a', '0.11.0'), { name: 'b', state: 'silent' }], /^b has not said which release/],
+  ['a node of 0.11.0', 200, [reported('a', '0.12.0'), reported('b', '0.11.0')], /^b runs .* or stop all nodes/],
+  ['no route for versions', 404, [], /runs a release before 0\.12\.0/],
+  ['a silent node', 200, [reported('a', '0.12.0'), { name: 'b', state: 'silent' }], /^b has not said which release/],
   ['an answer without versions', 200, [], /has not said which release/],
 ])('joinCluster does not ask to join a cluster with %s', async (_, status, members, message) => {
   cluster = await TestCluster.start({ nodes: 1 });
@@ -199,7 +199,7 @@ describe('a node that joins', () => {
     const [port = 0] = await freePorts(1);
     const asked: string[] = [];
     const server = createServer((request, response) => {
-      if (request.method === 'GET') return void response.end(JSON.stringify({ members: [reported('a', '0.11.0')] }));
+      if (request.method === 'GET') return void response.end(JSON.stringify({ members: [reported('a', '0.12.0')] }));
       asked.push(request.url ?? '');
       const isOver = asked.length === 3;
       response.writeHead(isOver ? 409 : 503, { 'content-type': 'application/json' });

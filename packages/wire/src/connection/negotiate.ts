@@ -26,7 +26,7 @@ export const allFeatures = 0x3fff_3fff;
 export const thisRelease = 13;
 
 /** The oldest release whose nodes work with the nodes and clients of this one. */
-export const oldestRelease = 11;
+export const oldestRelease = 12;
 
 /** The release that a hello names: 10 for 0.10.0. It is 0 for earlier releases, which have only feature bits. */
 export function releaseOf(hello: Pick<Hello, 'features' | 'highestProtocol'>): number {

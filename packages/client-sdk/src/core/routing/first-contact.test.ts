@@ -125,20 +125,20 @@ describe('with a cached DNS answer', () => {
 });
 
 describe('the release check in the hello', () => {
-  const tooOld = { features: allFeatures, highestProtocol: 10 };
+  const tooOld = { features: allFeatures, highestProtocol: 11 };
 
-  it.each(['', '?timeout=1h'])('makes connect%s fail at once if the nodes are older than 0.11.0', async (query) => {
+  it.each(['', '?timeout=1h'])('makes connect%s fail at once if the nodes are older than 0.12.0', async (query) => {
     const cluster = new FakeCluster();
     for (const node of cluster.nodes) node.release = tooOld;
     const error = await cluster.failure(connectWith(cluster.ports, `kv://127.0.0.1:7400${query}`));
     expect(error).toMatchObject({ code: 'MEMBERS_TOO_OLD', retryable: false });
-    expect(error.message).toMatch(/upgrade the nodes first.*through 0\.11\.0.*stopping all/);
+    expect(error.message).toMatch(/upgrade the nodes first.*through 0\.12\.0.*stopping all/);
     expect([cluster.dials.length, cluster.node(0).received]).toEqual([1, []]);
   });
 
-  it('makes the client avoid a node that is older than 0.11.0, and use the nodes that run 0.11.0', async () => {
+  it('makes the client avoid a node that is older than 0.12.0, and use the nodes that run 0.12.0', async () => {
     const cluster = new FakeCluster();
-    for (const node of cluster.nodes) node.release = { features: allFeatures, highestProtocol: 11 };
+    for (const node of cluster.nodes) node.release = { features: allFeatures, highestProtocol: 12 };
     cluster.node(0).release = tooOld;
     const kv = await cluster.settle(connectWith(cluster.ports, 'kv://127.0.0.1:7400,127.0.0.1:7401'));
     await cluster.settle(kv.keyspace().setMany(Array.from({ length: 20 }, (_, key) => [`${key}`, 1] as const)));

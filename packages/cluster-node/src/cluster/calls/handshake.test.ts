@@ -34,16 +34,16 @@ describe('in a cluster with nodes of other releases', () => {
     return { ...hello, features: hello.features & ~lacking };
   };
 
-  it('check refuses an older node and names both ways to upgrade, but accepts 0.11.0 and any client', () => {
+  it('check refuses an older node and names both ways to upgrade, but accepts 0.12.0 and any client', () => {
     const handshake = handshakeOf(1);
     const check = (hello: Hello) => () => handshake.check(hello, new RingTopology(first));
     expect(check({ ...helloWithout(features.release10), highestProtocol: 1 })).toThrow(
-      /^m2 runs a release before 0\.11\.0.* upgrade all nodes to 0\.11\.0 first, or stop all nodes/,
+      /^m2 runs a release before 0\.12\.0.* upgrade all nodes to 0\.12\.0 first, or stop all nodes/,
     );
-    expect(check({ ...helloWithout(0), highestProtocol: 10 })).toThrow('m2 runs a release before 0.11.0');
+    expect(check({ ...helloWithout(0), highestProtocol: 11 })).toThrow('m2 runs a release before 0.12.0');
     expect(check(helloWithout(~0, 'client'))).not.toThrow();
     expect(handshake.hasGreeted(idOf(2))).toBe(false);
-    expect(check({ ...helloWithout(0), highestProtocol: 11 })).not.toThrow();
+    expect(check({ ...helloWithout(0), highestProtocol: 12 })).not.toThrow();
     expect(handshake.hasGreeted(idOf(2))).toBe(true);
   });
 
@@ -54,7 +54,7 @@ describe('in a cluster with nodes of other releases', () => {
       return [10, 11, 12, 13].filter((release) => handshake.knowsRelease(idOf(2), release));
     };
     expect(handshake.knowsRelease(idOf(2), 10)).toBe(false);
-    expect(knownAfter({ ...helloWithout(0), highestProtocol: 11 })).toEqual([10, 11]);
+    expect(knownAfter({ ...helloWithout(0), highestProtocol: 12 })).toEqual([10, 11, 12]);
     expect(knownAfter(helloWithout(0))).toEqual([10, 11, 12, 13]);
   });
 

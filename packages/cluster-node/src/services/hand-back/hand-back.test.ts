@@ -292,7 +292,7 @@ describe('a removed member that returns', () => {
     await cutOff();
     await untilRemoved();
     const refusalOf = (known: number) => () => first.node!.checkHello({ ...hello, features: known });
-    expect(refusalOf(hello.features & ~features.release10)).toThrow('upgrade all nodes to 0.11.0 first');
+    expect(refusalOf(hello.features & ~features.release10)).toThrow('upgrade all nodes to 0.12.0 first');
     expect(refusalOf(hello.features)).toThrow(expect.objectContaining({ code: 'REMOVED' }));
   });
 

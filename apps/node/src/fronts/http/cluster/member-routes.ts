@@ -97,7 +97,7 @@ const describeJoin: DescribeRouteOptions = {
   summary: 'Add a node to the cluster',
   description:
     'The new node sends this request, and repeats it with the same id until it gets an answer. Then the node starts, and takes over its share of the data. ' +
-    'The cluster refuses a server whose User-Agent is missing, or names a release of kv-node before 0.11.0.',
+    'The cluster refuses a server whose User-Agent is missing, or names a release of kv-node before 0.12.0.',
   operationId: 'joinCluster',
   tags: ['cluster'],
   parameters: [
