@@ -44,9 +44,7 @@ it.each([
   expect(await eraseValues([node], { timeoutMs: 1 })).toMatchObject({ isComplete });
 });
 
-it.each([
-  [404, 'NOT_FOUND', 'MEMBERS_TOO_OLD'],
-  [403, 'FORBIDDEN', 'FORBIDDEN'],
-])('eraseValues() turns the answer %i %s into %s', async (status, code, thrown) => {
-  await expect(eraseValues([await nodeWith([status, { code }])])).rejects.toMatchObject({ code: thrown });
+it('eraseValues() throws the code with which a node refuses it', async () => {
+  const node = await nodeWith([403, { code: 'FORBIDDEN' }]);
+  await expect(eraseValues([node])).rejects.toMatchObject({ code: 'FORBIDDEN' });
 });

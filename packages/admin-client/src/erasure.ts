@@ -71,8 +71,6 @@ export async function eraseValues(
       });
       if (answer?.isOk === true) return answer.body as ErasureStatus & { readonly requestId: number };
       const { code = 'UNREACHABLE', detail = `${address} does not answer` } = (answer?.body ?? {}) as Refusal;
-      if (code === 'NOT_FOUND')
-        throw failure('MEMBERS_TOO_OLD', `${address} runs a release before 0.11.0: upgrade all nodes first`);
       if (!['UNREACHABLE', 'NOT_READY'].includes(code) || performance.now() >= giveUpAt) throw failure(code, detail);
       nodes.push(...nodes.splice(0, 1));
     }

@@ -82,11 +82,8 @@ it('kv erase waits for the index keys that remain after its first pass, but not 
   expect(stderr.mock.calls.join()).toContain('waiting until');
 });
 
-it('when a node does not report index keys, kv erase fails only if the cluster has collections', async () => {
+it('kv erase reports no success if a node has not looked for index keys', async () => {
   reportIndexKeys(() => undefined);
-  await source.kv.keyspaces.create('app', { mode: 'strong' });
-  await kv('erase');
-  await source.kv.keyspace('app').set('~catalog', { format: 1 });
   await expect(kv('erase')).rejects.toMatchObject({ code: 'MEMBERS_TOO_OLD' });
   await kv('erase --values-only');
 });

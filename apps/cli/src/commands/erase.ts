@@ -1,7 +1,6 @@
 /** `kv erase`: erases deleted values, and the index keys of deleted records, from the files of all nodes now. */
 import { setTimeout as pause } from 'node:timers/promises';
-import { type ErasureStatus, eraseValues, requestNode } from '@kv/admin-client';
-import type { StatusView } from '@kv/node/formats';
+import { type ErasureStatus, eraseValues } from '@kv/admin-client';
 import { askMember } from '../admin/ask.ts';
 import { describeErasure, describeErasureWait, describeIndexKeys, formatMoment } from '../admin/describe-erasure.ts';
 import { type Endpoint, findEndpoint } from '../admin/endpoint.ts';
@@ -38,10 +37,13 @@ export async function run({ options, kv }: Invocation<Options>): Promise<Report>
       status = await runPass(options, kv);
       bytesWritten += status.bytesWritten ?? 0;
     }
-    if (status.indexKeys === undefined) await refuseCollections(options, kv);
+    if (status.indexKeys === undefined) {
+      const found = 'deleted values are erased, but a node runs a release that keeps the index keys of deleted records';
+      throw new CommandError(`${found}: upgrade the nodes first`, 'MEMBERS_TOO_OLD');
+    }
     // Use the time of the first pass. The nodes report an earlier time, because they do not know that the keys left by that
     // pass are gone.
-    else if (status.indexKeys.left !== undefined)
+    if (status.indexKeys.left !== undefined)
       status = { ...status, indexKeys: { ...status.indexKeys, erasedUpToMs: firstMomentMs } };
   }
   const { erasedUpToMs, indexKeys } = status;
@@ -94,17 +96,6 @@ async function dropKeptLogs(
     await askMember(endpoint, address, { method: 'DELETE', path: `/v1/backups/${id}/log` });
     dropped.add(`${member} ${id}`);
     warn(`${member} has dropped the log of backup ${id}`);
-  }
-}
-
-/** A node of release 0.11.0 does not look for index keys. That matters only in a cluster with collections. @throws CommandError */
-async function refuseCollections({ ca }: Options, kv: string): Promise<void> {
-  const { address, credentials, status } = await findNode(findEndpoint(ca), kv);
-  for (const { name } of (status as StatusView).keyspaces.filter(({ mode }) => mode === 'strong')) {
-    const catalog = await requestNode(address, `/v1/keyspaces/${name}/keys/~catalog`, { credentials });
-    if ((catalog?.body as { readonly code?: string } | undefined)?.code === 'KEY_NOT_FOUND') continue;
-    const found = `deleted values are erased, but nodes of release 0.11.0 may keep the index keys of deleted records in ${name}`;
-    throw new CommandError(`${found}: finish the upgrade, or run ${kv} erase --values-only`, 'MEMBERS_TOO_OLD');
   }
 }
 

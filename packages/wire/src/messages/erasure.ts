@@ -87,7 +87,7 @@ export interface ErasurePoll {
   /** The progress of all members in the previous poll. */
   readonly progress: ErasureProgress;
   readonly completed?: CompletedErasure | undefined;
-  /** The index keys that `completed` has left, since release 12. Absent if a node did not report them. */
+  /** The index keys that `completed` has left. Absent if a node did not report them. */
   readonly indexKeys?: IndexKeysLeft | undefined;
 }
 
@@ -105,7 +105,7 @@ export interface ErasureReport {
   readonly epoch: number;
   /** No range has moved after this epoch, as far as the sender knows. */
   readonly movedEpoch: number;
-  /** The index keys that `completed` has left, and those that the sender leaves in `pass`, since release 12. Each is absent if unknown. */
+  /** The index keys that `completed` has left, and those that the sender leaves in `pass`. Each is absent if unknown. */
   readonly indexKeys?:
     | { readonly completed?: IndexKeysLeft | undefined; readonly own?: IndexKeysLeft | undefined }
     | undefined;

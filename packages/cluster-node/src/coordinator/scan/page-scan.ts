@@ -4,7 +4,7 @@
  * point.
  */
 import type { FramePool } from '@kv/wire';
-import { crc32, defaultFounding, segmentsRelease } from '@kv/wire/internal';
+import { crc32, defaultFounding } from '@kv/wire/internal';
 import type { Uses } from '../../base/basics.ts';
 import { countPage } from '../../base/count-requests.ts';
 import { RequestError } from '../../base/errors.ts';
@@ -14,7 +14,6 @@ import { MemberSpeeds } from '../../base/member-speeds.ts';
 import { maxTimeoutMs } from '../../base/options.ts';
 import { partitioningOf } from '../../base/partitioning.ts';
 import { originOf } from '../../base/tenants.ts';
-import { requireRelease } from '../../cluster/calls/older-members.ts';
 import type { CoordinatorDependencies } from '../request/dependencies.ts';
 import { decodeOrFail, unavailableAt } from '../request/get-result.ts';
 import { refuseQuorum } from '../request/request-checks.ts';
@@ -75,7 +74,6 @@ export class Scanner {
     const { ready, topology, clock, clocks, codec, options, deadlineClock } = this.#parts;
     if (!ready()) throw new RequestError('NOT_READY', 'this node is still starting');
     const { timeoutMs = options.requestTimeoutMs, r, level } = request;
-    if (request.segment !== undefined) requireRelease(this.#parts, segmentsRelease, 'a segment');
     const plan = planScan(topology(), request, this.#cursorOrigin());
     const kind = kindOf(plan.keyspace);
     if (kind === 'strong') refuseQuorum(plan.keyspace.name, { r, level });

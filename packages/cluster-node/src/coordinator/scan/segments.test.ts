@@ -1,7 +1,6 @@
 import { setImmediate } from 'node:timers/promises';
 import { tokenOf } from '@kv/hash-ring';
-import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
-import { Handshake } from '../../cluster/calls/handshake.ts';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { TestCluster } from '../../testing/test-cluster.ts';
 import type { ScanRequest } from './scan-request.ts';
 
@@ -77,13 +76,5 @@ describe('a segment of a scan', () => {
       const next = async () => await cluster.scan(cluster.members[1]!, { ...request, segment, cursor });
       await expect(next()).rejects.toMatchObject({ code: 'INVALID_CURSOR' });
     }
-  });
-
-  it('is refused while a member runs release 11', async () => {
-    using _ = vi.spyOn(Handshake.prototype, 'lastReleaseOf').mockReturnValue(11);
-    await expect(scanAll({ keyspace: 'plain', segment: { index: 0, count: 2 } })).rejects.toMatchObject({
-      code: 'MEMBERS_TOO_OLD',
-    });
-    expect(await scanAll({ keyspace: 'plain' })).toHaveLength(live.length);
   });
 });

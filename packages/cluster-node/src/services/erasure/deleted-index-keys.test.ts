@@ -1,6 +1,5 @@
 // @module-tag thorough
 import { zeroStamp } from '@kv/quorum';
-import { decodeFrame, type Message } from '@kv/wire';
 import { afterEach, expect, it, vi } from 'vitest';
 import { cluster, erase, first, holders, second, start, statusAt, third } from '../../testing/erasure-cluster.ts';
 import { Sweep } from './sweep.ts';
@@ -126,19 +125,4 @@ it('after a node has handed over a range, an erasure removes the index keys of t
   await erase();
   const counts = await Promise.all(keys.map(async (key) => (await holders(key.slice(13))).length));
   expect(Math.max(...counts)).toBe(3);
-});
-
-it('a node of release 0.11.0 is sent no index keys, and the cluster then does not report them as erased', async () => {
-  await start();
-  await erase();
-  const [hello, received] = [third.node!.hello('node'), [] as Message[]];
-  for (const { node } of [first, second]) node!.checkHello({ ...hello, highestProtocol: 11 });
-  for (const { node } of [first, second]) third.node!.checkHello({ ...node!.hello('node'), highestProtocol: 11 });
-  third.intercept = (frame, from) => {
-    received.push(decodeFrame(frame).message);
-    third.node!.receive(from, frame);
-  };
-  await erase(third);
-  expect(received.filter((message) => 'indexKeys' in message)).toEqual([]);
-  expect(statusAt(first)).not.toHaveProperty('indexKeys');
 });

@@ -16,8 +16,7 @@ export interface ErasureStatus {
   readonly erasedUpToMs?: number;
   /**
    * The status of the deleted keys of collections' indexes, which have their own `erasedUpToMs`. `left` describes the
-   * keys that the last pass could not erase yet. Absent before the first pass, and if a member of release 0.11.0 took
-   * part in the last pass.
+   * keys that the last pass could not erase yet. Absent until a pass has looked for such keys.
    */
   readonly indexKeys?: { readonly erasedUpToMs?: number; readonly left?: IndexKeysLeft };
   /** The id of the last completed pass, or 0. A request is fulfilled once this number has reached the request's id. */

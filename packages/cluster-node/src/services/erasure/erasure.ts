@@ -21,9 +21,7 @@ import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import type { ErasureStatus, ErasureWait } from './erasure-status.ts';
 import {
   type Completion,
-  completionFor,
   holdOfAbsent,
-  indexKeysRelease,
   noProgress,
   PassLeader,
   type PassLeaderParts,
@@ -59,14 +57,14 @@ const notReady = refusal('NOT_READY', 'this node is still starting');
 export class Erasure implements Service {
   readonly handlers: Handlers = {
     'erasure-wanted': {
-      serve: ({ id, requestId }, _, reply, { from }) => {
+      serve: ({ id, requestId }, _, reply) => {
         if (!this.#parts.ready()) return reply(notReady);
         this.#want(id, requestId);
-        reply(this.#report(from));
+        reply(this.#report());
         this.#leadIfWanted();
       },
     },
-    'erasure-poll': { serve: (poll, _, reply, { from }) => this.#servePoll(poll, reply, from) },
+    'erasure-poll': { serve: (poll, _, reply) => this.#servePoll(poll, reply) },
   };
   readonly #parts: ErasureParts;
   readonly #stored: StoredErasure;
@@ -237,7 +235,7 @@ export class Erasure implements Service {
     return id;
   }
 
-  #servePoll({ pass, mayRewrite, progress, ...completion }: ErasurePoll, reply: Reply, from: string | undefined): void {
+  #servePoll({ pass, mayRewrite, progress, ...completion }: ErasurePoll, reply: Reply): void {
     const { clock, ready } = this.#parts;
     if (!ready()) return reply(notReady);
     this.#learn(completion);
@@ -256,7 +254,7 @@ export class Erasure implements Service {
         if (mayRewrite || pass.step !== 'rewrite') void this.#runner.advance();
       }
     }
-    reply(this.#report(from, pass));
+    reply(this.#report(pass));
   }
 
   #join(pass: ErasurePass): void {
@@ -266,12 +264,9 @@ export class Erasure implements Service {
   }
 
   #learn({ completed, indexKeys }: Completion): void {
-    const stored = this.#stored;
-    if (completed === undefined) return;
-    if (completed.id > stored.completedId) this.#complete(completed);
-    // A member of release 0.11.0 forwards a completion without its index keys.
-    const lacksKeys = completed.id === stored.completedId && stored.completedIndexKeys === undefined;
-    if (lacksKeys && indexKeys !== undefined) stored.noteCompletedIndexKeys(indexKeys);
+    if (completed === undefined || completed.id <= this.#stored.completedId) return;
+    this.#complete(completed);
+    if (indexKeys !== undefined) this.#stored.noteCompletedIndexKeys(indexKeys);
   }
 
   #complete(completed: CompletedErasure): void {
@@ -285,8 +280,8 @@ export class Erasure implements Service {
   }
 
   /** @param asked the pass of the poll. A late poll may name an earlier step than the one that this member has finished */
-  #report(to: string | undefined, asked?: ErasurePass): ErasureReport {
-    const { clock, clocks, handshake, self, topology } = this.#parts;
+  #report(asked?: ErasurePass): ErasureReport {
+    const { clock, clocks, topology } = this.#parts;
     const runner = this.#runner;
     const pass = runner?.steps.pass;
     return {
@@ -302,9 +297,7 @@ export class Erasure implements Service {
       // While a range is moving, report a future epoch, so that the leader sees a move after the step `survey` and starts
       // again.
       movedEpoch: isMoving(topology()) ? topology().epoch + 1 : this.#movedEpoch,
-      ...(handshake.knowsRelease(to ?? self, indexKeysRelease) && {
-        indexKeys: { completed: this.#stored.completedIndexKeys, own: runner?.steps.indexKeys },
-      }),
+      indexKeys: { completed: this.#stored.completedIndexKeys, own: runner?.steps.indexKeys },
     };
   }
 
@@ -364,11 +357,11 @@ export class Erasure implements Service {
       if (outcome === 'again' || outcome === 'stuck') return void (this.#abandonedId = id);
       if (!this.#parts.ready()) return;
       if (typeof outcome === 'object') {
-        const poll = { type: 'erasure-poll', mayRewrite: false, progress: noProgress } as const;
+        const poll = { type: 'erasure-poll', mayRewrite: false, progress: noProgress, ...outcome } as const;
         const members = topology().state.members.map((member) => member.id);
         return void (await peers.askAll(
           members.filter((member) => takesPart(this.#parts, member)),
-          (member) => ({ ...poll, ...completionFor(this.#parts, member, outcome) }),
+          () => poll,
           askEveryMs,
         ));
       }

@@ -44,8 +44,6 @@ export type PollOutcome = 'advanced' | 'waiting' | 'again' | 'stuck' | Completio
 
 export const noProgress: ErasureProgress = { percent: 0, bytesWritten: 0, holds: [] };
 
-/** The first release that reports index keys, and waits for restores. */
-export const indexKeysRelease = 12;
 const answerWithinMs = 2000;
 /** A requested pass waits this long for a lasting obstacle. Then the members rewrite their files anyway. */
 const requestPatienceMs = 10_000;
@@ -68,15 +66,6 @@ export function takesPart(parts: Pick<PassLeaderParts, 'handshake' | 'stateOf'>,
 export function holdOfAbsent(parts: Pick<PassLeaderParts, 'topology'>, member: string): ErasureHold {
   const name = parts.topology().member(member)?.name ?? member;
   return { member, ...down(name) };
-}
-
-/** Returns the fields of a completion that the release of the member knows. */
-export function completionFor(
-  { handshake }: Pick<PassLeaderParts, 'handshake'>,
-  member: string,
-  completion: Completion,
-): Completion {
-  return handshake.knowsRelease(member, indexKeysRelease) ? completion : { completed: completion.completed };
 }
 
 export class PassLeader {
@@ -127,7 +116,7 @@ export class PassLeader {
           pass,
           mayRewrite,
           progress: this.#progress,
-          ...completionFor(this.#parts, member, completion),
+          ...completion,
         } as const;
       },
       answerWithinMs,

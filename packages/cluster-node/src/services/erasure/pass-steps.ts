@@ -7,7 +7,6 @@ import { maxStampCounter } from '@kv/quorum';
 import { type ErasurePass, type IndexKeysLeft, purgeRecords, systemRecords } from '@kv/wire/internal';
 import type { Uses } from '../../base/basics.ts';
 import { countBuckets } from '../../base/partitioning.ts';
-import type { Handshake } from '../../cluster/calls/handshake.ts';
 import type { ExpiryClock } from '../../cluster/clocks/certain-time.ts';
 import type { TopologyStore } from '../../cluster/topology/topology-store.ts';
 import type { IncomingRanges } from '../../replica/ranges/incoming-ranges.ts';
@@ -19,7 +18,6 @@ import { DeletedIndexKeys, type DeletedIndexKeysParts } from './deleted-index-ke
 import { ExpiredValues, type ExpiredValuesParts } from './expired-values.ts';
 import { type FileHoldsParts, holdOf } from './file-holds.ts';
 import { blocked, type Hold, waiting } from './holds.ts';
-import { indexKeysRelease } from './pass-leader.ts';
 import type { StoredErasure } from './stored-erasure.ts';
 import { holdsOfRestores, type RestoreHoldsParts } from './restore-holds.ts';
 import { Sweep, type SweepOf } from './sweep.ts';
@@ -33,7 +31,6 @@ export type PassStepsParts = DeletedIndexKeysParts &
     readonly deadlines: Pick<DeadlineIndexes, 'of' | 'pruneUpTo'>;
     readonly fileSystem: FileSystem;
     readonly handBack: Pick<HandBack, 'deleteMerged'>;
-    readonly handshake: Handshake;
     readonly hints: HintStore;
     readonly incomingRanges: IncomingRanges;
     readonly repairer: Repairer;
@@ -101,11 +98,9 @@ export class PassSteps {
     return [waiting('moving', `${moving.length} ranges are still moving`)];
   }
 
-  /** The leader waits for restores on behalf of all members, unless its release ignores restores. */
+  /** The leader waits for restores on behalf of all members. */
   async #awaitRestores(): Promise<Hold[]> {
-    const { handshake, self } = this.#parts;
-    const { leader } = this.pass;
-    if (leader !== self && handshake.knowsRelease(leader, indexKeysRelease)) return [];
+    if (this.pass.leader !== this.#parts.self) return [];
     // If a periodic pass is due, a requested pass drops abandoned restores too, because no periodic pass can start while
     // it runs.
     return holdsOfRestores(this.#parts, this.#stored.isDue);

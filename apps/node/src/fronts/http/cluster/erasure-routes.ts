@@ -33,8 +33,7 @@ export const erasureSchema = z
       })
       .optional()
       .meta({
-        description:
-          'The deleted keys of the indexes of collections. Absent before the first pass, and if a node of release 0.11.0 took part in the last one.',
+        description: 'The deleted keys of the indexes of collections. Absent until a pass has looked for them.',
       }),
     completedId: count.meta({ description: 'The id of the last completed pass, or 0.' }),
     bytesWritten: count.optional().meta({ description: 'The bytes that all nodes wrote in that pass.' }),

@@ -61,9 +61,6 @@ const joinSchema = z.strictObject({
     description:
       'The id that this node had before healing removed it. The node gets back its weight, its rack and, if free, its name.',
   }),
-  beside: z.literal(true).optional().meta({
-    description: 'Ignored. A server of 0.11.0 sends it if it joins beside another node.',
-  }),
   acceptDataLoss: z.boolean().optional().meta({ description: 'As `accept-data-loss` of `removeMember`.' }),
 });
 
@@ -181,7 +178,7 @@ export function addMemberRoutes(app: Hono<{ Bindings: HttpBindings }>, { member 
     if (!idForm.test(id)) throw new Problem('INVALID_PARAMETER', `the node id must be a UUID in lowercase, got ${id}`);
     const { timeoutMs, parameters } = readParameters(incoming, ['timeout', 'dry']);
     const isDry = booleanOf(parameters, 'dry');
-    const { instead, formerly, acceptDataLoss, beside: _, ...asked } = await readJsonAs(incoming, joinSchema);
+    const { instead, formerly, acceptDataLoss, ...asked } = await readJsonAs(incoming, joinSchema);
     const here = member();
     const { members } = here.status();
     checkReachable(asked.address, { members });
