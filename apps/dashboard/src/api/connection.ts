@@ -21,7 +21,7 @@ export interface Asking {
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: BodyInit;
   readonly signal?: AbortSignal | undefined;
-  /** Default: longer than the 5 s after which a node gives up by itself. */
+  /** Default: longer than the 5 s after which a node gives up by itself. `Infinity` is for a stream, whose body the caller awaits. */
   readonly timeoutMs?: number;
 }
 
@@ -95,12 +95,20 @@ export class Connection {
     const signals = [signal, timeoutMs === Infinity ? undefined : AbortSignal.timeout(timeoutMs)];
     const ending = AbortSignal.any(signals.filter((each) => each !== undefined));
     try {
-      return await fetch(url, { ...asking, headers, signal: ending, cache: 'no-store' });
+      const answer = await fetch(url, { ...asking, headers, signal: ending, cache: 'no-store' });
+      return timeoutMs === Infinity ? answer : await received(answer);
     } catch {
       const doubt = asking.method === undefined ? '' : '; the change may have been made';
       throw new ApiError('NO_ANSWER', `${who} did not answer${doubt}`);
     }
   }
+}
+
+/** A node can stop between the headers and the body, so an answer counts only when its body has arrived. */
+async function received(answer: Response): Promise<Response> {
+  const body = await answer.arrayBuffer();
+  // The constructor refuses even an empty body with the status 204.
+  return new Response(body.byteLength === 0 ? null : body, answer);
 }
 
 async function jsonOf<Answer>(answer: Response): Promise<Answer> {
@@ -115,9 +123,11 @@ export function receiptOf({ headers }: Response): Receipt | undefined {
   return text === null ? undefined : (JSON.parse(text) as Receipt);
 }
 
-/** An answer that is no problem document comes from a proxy whose node is gone. */
+/** An answer that is no problem document comes from a proxy. The statuses from 502 on mean that its node is gone or frozen. */
 export async function problemOf(answer: Response): Promise<ApiError> {
   const problem = (await answer.json().catch(() => ({}))) as { code?: string; detail?: string };
-  const { code = 'NO_ANSWER', detail = `the answer had the status ${answer.status}` } = problem;
+  const { status } = answer;
+  const ofProxy = status >= 502 ? 'the node did not answer its proxy' : 'a proxy did not pass on the request';
+  const { code = 'NO_ANSWER', detail = `${ofProxy} (HTTP ${status})` } = problem;
   return new ApiError(code, detail, receiptOf(answer));
 }

@@ -1,11 +1,11 @@
 import { expect, it } from 'vitest';
-import type { TryItNode } from '../../api/types.ts';
+import type { JudgedNode } from './faults.ts';
 import { quorumWarningOf } from './quorum-warning.ts';
 
-type Condition = TryItNode['state'] | 'hung';
+type Condition = JudgedNode['state'] | 'hung';
 
 function warningFor(replicas: number, ...conditions: Condition[]): string | undefined {
-  const nodes = conditions.map((condition, index): TryItNode => {
+  const nodes = conditions.map((condition, index): JudgedNode => {
     const node = { number: index + 1, name: `node-${index + 1}`, address: '' };
     return condition === 'hung' ? { ...node, state: 'running', isDiskHung: true } : { ...node, state: condition };
   });
@@ -43,4 +43,12 @@ it('a lost quorum names every remedy', () => {
 it('with more nodes than replicas, only some keys are at risk', () => {
   expect(warningFor(3, 'running', 'stopped', 'running', 'running')).toContain('can break the quorum of some keys');
   expect(warningFor(3, 'running', 'stopped', 'hung', 'running')).toContain('bad: Some keys may have lost');
+});
+
+it('slow nodes put the quorum at risk, but only other faults lose it', () => {
+  expect(warningFor(3, 'running', 'stopped', 'slow')).toBe(
+    'warning: The quorum is at risk, because node-3 is slow to answer. A quorum is 2 of 3 replicas. First start node-2 and wait for node-3.',
+  );
+  expect(warningFor(3, 'running', 'slow', 'slow')).toContain('at risk, because node-2 and node-3 are slow');
+  expect(warningFor(3, 'slow', 'stopped', 'hung')).toContain('bad: The quorum is lost');
 });

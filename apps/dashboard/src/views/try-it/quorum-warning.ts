@@ -1,7 +1,6 @@
 /** Warns before a button costs the quorum. */
-import type { TryItNode } from '../../api/types.ts';
 import { formatNames, plural } from '../../base/format.ts';
-import { isFaulty } from './faults.ts';
+import { isFaulty, type JudgedNode } from './faults.ts';
 
 export interface QuorumWarning {
   readonly tone: 'warning' | 'bad';
@@ -14,18 +13,18 @@ export interface QuorumWarning {
  * @param nodes the nodes that belong to the cluster
  * @returns undefined if the quorum survives the next fault
  */
-export function quorumWarningOf(nodes: readonly TryItNode[], replicas: number): QuorumWarning | undefined {
-  const running = (group: readonly TryItNode[]): number => group.filter((node) => !isFaulty(node)).length;
+export function quorumWarningOf(nodes: readonly JudgedNode[], replicas: number): QuorumWarning | undefined {
+  const running = (group: readonly JudgedNode[]): number => group.filter((node) => !isFaulty(node)).length;
   const [best = [], other] = byDataCentre(nodes).sort((a, b) => running(b) - running(a));
   return warningIn(best, other === undefined ? replicas : Math.min(replicas, best.length));
 }
 
-export function byDataCentre(nodes: readonly TryItNode[]): TryItNode[][] {
+export function byDataCentre<Node extends JudgedNode>(nodes: readonly Node[]): Node[][] {
   const names = new Set(nodes.map(({ dataCentre }) => dataCentre));
   return [...names].map((name) => nodes.filter(({ dataCentre }) => dataCentre === name));
 }
 
-function warningIn(members: readonly TryItNode[], replicas: number): QuorumWarning | undefined {
+function warningIn(members: readonly JudgedNode[], replicas: number): QuorumWarning | undefined {
   const faulty = members.filter(isFaulty);
   const quorum = Math.floor(replicas / 2) + 1;
   const spare = replicas - quorum - faulty.length;
@@ -40,11 +39,16 @@ function warningIn(members: readonly TryItNode[], replicas: number): QuorumWarni
       : 'One more fault can break the quorum of some keys.';
     return { tone: 'warning', headline, advice };
   }
+  const slow = faulty.filter(({ state }) => state === 'slow').map(({ name }) => name);
+  if (spare + slow.length >= 0) {
+    const headline = `The quorum is at risk, because ${formatNames(slow)} ${slow.length === 1 ? 'is' : 'are'} slow to answer.`;
+    return { tone: 'warning', headline, advice };
+  }
   const headline = isEveryKey ? 'The quorum is lost, so requests fail.' : 'Some keys may have lost their quorum.';
   return { tone: 'bad', headline, advice };
 }
 
-function remedyFor({ name, state }: TryItNode): string {
+function remedyFor({ name, state }: JudgedNode): string {
   if (state === 'running') return `resume the disk of ${name}`;
-  return state === 'starting' ? `wait for ${name}` : `start ${name}`;
+  return state === 'stopped' ? `start ${name}` : `wait for ${name}`;
 }

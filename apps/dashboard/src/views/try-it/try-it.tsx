@@ -17,7 +17,7 @@ import { Icon } from '../../parts/icon.tsx';
 import { Card, Empty, Facts, Failure, Loading } from '../../parts/layout.tsx';
 import { Rebalance } from '../../parts/rebalance.tsx';
 import { RingDrawing } from '../../parts/ring-drawing.tsx';
-import { withStarterFaults } from './faults.ts';
+import { withStarterAdvice, withStarterFaults } from './faults.ts';
 import { Nodes, type Press } from './nodes.tsx';
 
 export function TryIt(props: ClusterViewProps): VNode {
@@ -38,7 +38,7 @@ export function TryIt(props: ClusterViewProps): VNode {
   const gateway = session.connection.isForwarded ? cluster.home : undefined;
   return (
     <>
-      <HealthBanner status={status} cluster={shown} />
+      <HealthBanner status={withStarterAdvice(status, state.nodes)} cluster={shown} />
       <div class="columns try-it">
         <div class="stack wide">
           <Load load={state.load} press={press} hasCentres={status.dataCentres !== undefined} />

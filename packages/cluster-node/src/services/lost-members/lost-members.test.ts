@@ -63,7 +63,10 @@ describe('a member that stays down', () => {
     await cluster.kill(fourth);
     await cluster.elapse(80_000);
     expect(holdsAt(first)).toMatchObject([
-      { rule: 'off', because: expect.stringMatching(/^start it again.* kv remove node-4/) as unknown },
+      {
+        rule: 'off',
+        because: expect.stringMatching(/^start it if its process has ended.* kv remove node-4/) as unknown,
+      },
     ]);
     expect(first.warned.filter((event) => event === 'member-stays-down')).toHaveLength(1);
     expect(first.node?.topology.epoch).toBe(1);
@@ -90,7 +93,9 @@ describe('a member that stays down', () => {
     await cluster.put(first, 'key', 'value');
     await cluster.kill(third);
     await cluster.elapseUntil(() => holdsAt(first).length > 0);
-    expect(holdsAt(first)[0]?.because).toMatch(/^start it again\. If it is gone for good, add a server: 2 nodes/);
+    expect(holdsAt(first)[0]?.because).toMatch(
+      /^start it if its process has ended\. If it is gone for good, add a server: 2 nodes/,
+    );
     await cluster.elapse(longMs);
     expect(rulesAt(first)).toEqual(['node-3 too-few-members']);
     await cluster.addMember();

@@ -48,7 +48,7 @@ export interface Hold {
 export function firstAid(lost: Lost, { healthOf }: Situation): string {
   return lost.some(({ id }) => hasSteppedBack(healthOf(id)))
     ? 'check its disk: the node still runs, and returns once the disk works. If the disk is broken,'
-    : 'start it again. If it is gone for good,';
+    : 'start it if its process has ended. If it is gone for good,';
 }
 
 /** The advice for all of these members that do not answer. */
