@@ -15,7 +15,7 @@ const keyFile = { 'key-file': text('FILE', 'the private key of an encrypted back
 /** For the commands that read keys from a backup in place of the cluster. */
 export const fromBackup = {
   from: target('read a backup, and ask no cluster'),
-  name: text('NAME', 'with --from: the backup to read (default: the newest)'),
+  name: text('NAME', 'with --from: read this backup as of its own moment (default: the newest data)'),
   at: text('TIME', 'with --from: read the data as of this time, given with its zone; needs kv backup --follow'),
   'accept-data-loss': flag('with --from: go on if some values are corrupted or unavailable'),
   ...keyFile,

@@ -309,7 +309,7 @@ export const data: Section = {
         'trust-quotes': flag('accept a quoted field whose lines look like whole rows'),
         'empty-values': flag('accept a dump of etcd in which no key has a value'),
         'drop-metadata': flag('accept the loss of the metadata of Workers KV, or of the flags of Consul'),
-        'all-expired': flag('accept an input in which --expires has expired every record, or looks like a duration'),
+        'all-expired': flag('accept an input in which every record has expired, or --expires looks like a duration'),
         'dry-run': flag('only check the input, and name every bad line'),
         'keep-going': flag('skip bad lines, name them, and end with exit code 1'),
         format: {

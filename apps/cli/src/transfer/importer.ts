@@ -127,12 +127,14 @@ export class Importer {
     // Do not skip an expired record of an incremental export: it must still remove the value that it replaces.
     if (isExpired && entry.change === undefined) return undefined;
     const digest = digestOf(key);
-    const sighting = entry.change ? this.#seen.addChange(digest, values, entry.change) : this.#seen.add(digest, values);
-    if (sighting === 'outdated') return void notes.add('outdated-change', line);
+    const sighting = entry.change ? this.#seen.addChange(digest, entry.change) : this.#seen.add(digest, values);
     if (sighting === 'other-value' && !lastWins) {
       const remedy = 'choose a --key that is unique, or add --last-wins to keep only the last record of each key';
       return new BadLine(entry, `an earlier record has the same key and another value: ${remedy}`);
     }
+    // A record without a time, as in a full export, counts as older than every change.
+    const isOutdated = entry.change ? sighting === 'outdated' : this.#seen.hasChange(digest);
+    if (isOutdated) return void notes.add('outdated-change', line);
     if (sighting !== 'new') notes.add('repeated-key', line);
     if (entry.values.length === 0) notes.add('deletion', line);
     const bytes = values.reduce((sum, value) => sum + value.bytes.length, key.length);

@@ -15,7 +15,6 @@ export interface TypedInputOptions {
   readonly 'empty-values': boolean;
   readonly 'trust-quotes': boolean;
   readonly 'drop-metadata': boolean;
-  readonly 'all-expired': boolean;
 }
 
 /** Refuses an option that would have no effect. @throws CommandError */
@@ -44,7 +43,6 @@ export function readInputOptions(typed: TypedInputOptions): InputOptions {
   const { 'drop-metadata': dropsMetadata } = typed;
   if (dropsMetadata && format !== 'consul' && format !== 'workers-kv')
     throw usageError('--drop-metadata is for --format workers-kv and --format consul');
-  if (typed['all-expired'] && expires === undefined) throw usageError('--all-expired is for --expires');
   const leaseTtlMs = leaseTtl === undefined ? undefined : readDuration('lease-ttl', leaseTtl);
   return {
     keys,

@@ -48,6 +48,6 @@ it('SeenKeys.addChange lets the latest change of an item win, and distinguishes 
     [30, 'x'],
     [25, 'y'],
   ] as const;
-  const sightings = changes.map(([micros, item]) => seen.addChange(key, [], { micros, item }));
+  const sightings = changes.map(([micros, item]) => seen.addChange(key, { micros, item }));
   expect(sightings).toEqual(['new', 'outdated', 'new', 'other-value']);
 });

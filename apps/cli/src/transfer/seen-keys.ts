@@ -50,17 +50,21 @@ export class SeenKeys {
    * directory, and their names have no order.
    * @throws CommandError
    */
-  addChange(key: string, values: readonly ImportValue[], { micros, item }: SourceChange): Sighting {
+  addChange(key: string, { micros, item }: SourceChange): Sighting {
     const ofItem = digestOf(item);
     const earlier = this.#changes.get(key);
     if (earlier !== undefined && Number(earlier.slice(keyBytes)) > micros && earlier.startsWith(ofItem))
       return 'outdated';
     this.#changes.set(key, ofItem + micros);
-    this.add(key, values);
     return earlier === undefined || earlier.startsWith(ofItem) ? 'new' : 'other-value';
   }
 
-  /** @param key from {@link digestOf} @throws CommandError */
+  /** @throws CommandError */
+  hasChange(key: string): boolean {
+    return this.#changes.get(key) !== undefined;
+  }
+
+  /** Compares a record without a time with the first such record of its key. @param key from {@link digestOf} @throws CommandError */
   add(key: string, values: readonly ImportValue[]): Sighting {
     const record = key + digestOfValues(values).slice(0, valueBytes);
     let slot = ((key.charCodeAt(0) << 16) | (key.charCodeAt(1) << 8) | key.charCodeAt(2)) % slots;

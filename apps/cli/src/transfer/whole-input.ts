@@ -45,16 +45,10 @@ export function faultOfInputs(inputs: readonly Notes[], options: Accepted): Comm
   const { expires, partial } = options;
   const has = (finding: Finding): boolean => inputs.some(({ found }) => found.has(finding));
   if (expires !== undefined && has('record') && !has('expires-field')) return unknownField(expires);
-  const mayBeDurations = inputs.some((notes) => notes.has('expired')) && !(has('unexpired') && has('deadline'));
-  if (expires !== undefined && mayBeDurations && !options['all-expired']) {
-    const expired = has('unexpired')
-      ? 'records, and has only numbers that look like days in milliseconds'
-      : 'every record';
-    const remedy = 'for a duration use --ttl, or add --all-expired if the field has the deadlines';
-    return new CommandError(
-      `the field ${quoted(expires)} of --expires has expired ${expired}: ${remedy}`,
-      'ALL_EXPIRED',
-    );
+  if (inputs.some((notes) => notes.has('expired')) && !options['all-expired']) {
+    if (!has('unexpired')) return allExpired(expires, 'every record');
+    if (expires !== undefined && !has('deadline'))
+      return allExpired(expires, 'records, and has only numbers that look like days in milliseconds');
   }
   const reason =
     has('next-page') && !has('last-page')
@@ -75,6 +69,14 @@ function shortfall(
   return Number.isFinite(stated) && read < stated
     ? `it has ${read} of the ${stated} ${unit} that it states`
     : undefined;
+}
+
+function allExpired(field: string | undefined, expired: string): CommandError {
+  const message =
+    field === undefined
+      ? 'every record has expired: to bring the values back, remove their deadlines from the input, or add --all-expired to skip them'
+      : `the field ${quoted(field)} of --expires has expired ${expired}: for a duration use --ttl, or add --all-expired if the field has the deadlines`;
+  return new CommandError(message, 'ALL_EXPIRED');
 }
 
 function unknownField(field: string): CommandError {

@@ -111,6 +111,14 @@ export async function chooseBackup(target: Target, name: string | undefined, at:
   return { backup, warnings };
 }
 
+/** Returns the named backup as of its own moment. It reads no log, so a corrupted log does not matter. @throws CommandError */
+export async function chooseWithoutLog(target: Target, name: string): Promise<Choice> {
+  const { backups, damaged } = await findBackups(target, name);
+  const [backup] = backups;
+  if (backup === undefined) throw new CommandError(damaged.map(({ message }) => message).join('\n'), 'BACKUP_DAMAGED');
+  return { backup, warnings: [] };
+}
+
 /** Returns the named keyspaces, or all if there are no names. @throws CommandError */
 export function chooseKeyspaces(
   backup: ChosenBackup,

@@ -12,7 +12,7 @@ import { describeScope } from '../copying/backup-report.ts';
 import type { BackedUpKeyspace } from '../targets/backup-document.ts';
 import { keysToOpen } from '../targets/encryption.ts';
 import { openTarget } from '../targets/open-target.ts';
-import { chooseBackup, chooseKeyspaces, describeChoice } from './choose-backup.ts';
+import { chooseBackup, chooseKeyspaces, chooseWithoutLog, describeChoice } from './choose-backup.ts';
 import { findEntry, openAtMoment, selectEntries } from './moment-reader.ts';
 import type { BackupOptions } from './read-options.ts';
 import { withCopies } from './restore-backup.ts';
@@ -51,15 +51,18 @@ export async function scanBackup<Result>(
   return withReader(options, (reader, stopped, show) => work(entries(reader, stopped), show));
 }
 
-/** Chooses and checks the backup as a restore does. */
+/** Chooses and checks the backup as a restore does, except that a name without a time means the moment of that backup. */
 async function withReader<Result>(
   options: Options,
   work: (reader: BucketReader, stopped: AbortSignal, show: Show) => Promise<Result>,
 ): Promise<Result> {
-  const acceptsLoss = options['accept-data-loss'];
+  const { name, 'accept-data-loss': acceptsLoss } = options;
   const at = options.at === undefined ? undefined : readTime('at', options.at);
   await using target = await openTarget(options.from, options);
-  const { backup, warnings } = await chooseBackup(target, options.name, at);
+  const { backup, warnings } =
+    name !== undefined && at === undefined
+      ? await chooseWithoutLog(target, name)
+      : await chooseBackup(target, name, at);
   const keys = await keysToOpen(target, backup, options['key-file']);
   const keyspace = chooseKeyspaces(backup, [options.keyspace], acceptsLoss)[0] as BackedUpKeyspace;
   if (process.stderr.isTTY) warn(describeChoice(backup));

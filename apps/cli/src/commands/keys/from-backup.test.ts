@@ -9,6 +9,7 @@ import { findEndpoint } from '../../admin/endpoint.ts';
 import { copyCluster } from '../../backup/copying/copy-cluster.ts';
 import { LogFollower } from '../../backup/following/log-follower.ts';
 import { FolderTarget } from '../../backup/targets/folder-target.ts';
+import { pathOfIndex } from '../../backup/targets/log-index.ts';
 import { useFolder, useSource } from '../../testing/backup-setup.ts';
 import { backup } from '../../testing/commands.ts';
 import { MemoryBucket } from '../../testing/memory-bucket.ts';
@@ -62,6 +63,7 @@ it('--from reads the backup that --name selects, at the moment of --at', async (
   const keyspace = source.kv.keyspace();
   await keyspace.set('c', 'first');
   await backup(['--to', folder, '--name', 'first']);
+  await keyspace.set('c/deleted', 'kept');
   const [target, endpoint] = [new FolderTarget(folder), findEndpoint(undefined)];
   const log = new LogFollower(target, 'one', await copyCluster(endpoint, target, { name: 'one', follows: true }));
   await keyspace.set('c', 'second');
@@ -70,12 +72,23 @@ it('--from reads the backup that --name selects, at the moment of --at', async (
   const moment = new Date();
   await pause(20);
   await keyspace.set('c', 'third');
+  await keyspace.delete('c/deleted');
   await pause(20);
   await log.fetch(endpoint);
   await log.end(endpoint);
   expect((await read('get c --name first')).out).toBe('first');
   expect((await read(`get c --at ${moment.toISOString()}`)).out).toBe('second');
   expect((await read('export c')).out).toContain('third');
+  expect((await read('get c --name one')).out).toBe('first');
+  expect((await read('export c/ --name one')).out).toContain('kept');
+  expect((await read(`get c --name one --at ${moment.toISOString()}`)).out).toBe('second');
+  await shell(`restore --from ${folder} --name one --keyspace default --as restored --yes`);
+  expect((await shell('get c -k restored')).out).toBe('third');
+  // The backup's own moment needs no log.
+  writeFileSync(join(folder, pathOfIndex('one')), 'garbage');
+  expect(await read('get c/deleted --name one')).toMatchObject({ code: 0, out: 'kept', err: '' });
+  writeFileSync(join(folder, 'one.json'), 'garbage');
+  expect((await read('get c --name one --json')).err).toContain('BACKUP_DAMAGED');
 });
 
 it('--at leaves out a later touch and a later restore of a prefix, although their writes are backdated', async () => {

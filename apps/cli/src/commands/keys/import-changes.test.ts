@@ -31,9 +31,16 @@ it.each(['default', 'strong', 'siblings'])(
       change(1, 'lapses', lapsed),
     );
     const tuesday = file('tuesday', change(2, 'grows', { n: { N: '2' } }), change(2, 'visits'), change(2, 'leaves'));
-    for (const [prefix, files] of Object.entries({ 'a/': [monday, tuesday], 'b/': [tuesday, monday] })) {
+    const orders = {
+      'a/': [full, monday, tuesday],
+      'b/': [full, tuesday, monday],
+      'c/': [tuesday, full, monday],
+      'd/': [monday, tuesday, full],
+      'e/': [monday, tuesday, full, '--last-wins'],
+    };
+    for (const [prefix, files] of Object.entries(orders)) {
       const options = `--format dynamodb --key id --expires ttl -k ${name} --prefix ${prefix}`;
-      const { code, err } = await shell(`import ${full} ${files.join(' ')} ${options}`);
+      const { code, err } = await shell(`import ${files.join(' ')} ${options}`);
       expect([code, err]).toEqual([0, expect.stringContaining('line 2 and 1 more: the record is a deletion')]);
       const keys = (await shell(`list ${prefix} -k ${name}`)).out.trim().split('\n');
       expect(keys.sort()).toEqual([`${prefix}grows`, `${prefix}stays`]);
@@ -41,6 +48,15 @@ it.each(['default', 'strong', 'siblings'])(
     }
   },
 );
+
+it('kv import refuses two items of a full export with one key, even if a change of that key precedes them', async () => {
+  const changes = file('changes', change(1, 'twice', { n: { N: '3' } }));
+  const full = file('twice', ...['1', '2'].map((N) => ({ Item: item('twice', { n: { N } }) })));
+  const line = `import ${changes} ${full} --format dynamodb --key id`;
+  expect(await shell(line)).toMatchObject({ code: 1, err: expect.stringContaining('--last-wins') as string });
+  expect((await shell(`${line} --last-wins`)).code).toBe(0);
+  expect(JSON.parse((await shell('get twice')).out)).toEqual({ id: 'twice', n: 3 });
+});
 
 it('kv import fails if --expires has expired every record or has only durations, unless it has --all-expired', async () => {
   const [lapsed, lasting] = [

@@ -20,22 +20,13 @@ import { Importer, type ImportResult, type ImportTarget, importTimeoutMs } from 
 import { readRedisAddress } from '../../transfer/redis/redis-address.ts';
 import type { RedisKey } from '../../transfer/redis/redis-server.ts';
 import { RedisSource } from '../../transfer/redis/redis-source.ts';
+import { faultOfInputs } from '../../transfer/whole-input.ts';
 import type { Options } from './import.ts';
 
 export async function run({ options, args: [url = '', ...others] }: Invocation<Options>): Promise<Report> {
   if (others.length > 0) throw usageError('import one database of a Redis at a time, and no file with it');
   const forFiles = (
-    [
-      'expires',
-      'columns',
-      'format',
-      'charset',
-      'lease-ttl',
-      'empty-values',
-      'trust-quotes',
-      'drop-metadata',
-      'all-expired',
-    ] as const
+    ['expires', 'columns', 'format', 'charset', 'lease-ttl', 'empty-values', 'trust-quotes', 'drop-metadata'] as const
   ).find((name) => options[name]);
   if (options.key.length > 0 || forFiles !== undefined)
     throw usageError(`--${forFiles ?? 'key'} is for files, not for a Redis`);
@@ -48,12 +39,19 @@ export async function run({ options, args: [url = '', ...others] }: Invocation<O
   using source = new RedisSource(address, options.partial);
   const { keys, warnings } = await source.open();
   for (const warning of warnings) warn(warning);
+  const notes = new Notes();
   const result = isDryRun
-    ? await copy(source, keys, { ...nowhere, info: { ...plain, name }, prefix, isDryRun })
+    ? await copy(source, keys, notes, { ...nowhere, info: { ...plain, name }, prefix, isDryRun })
     : await withKeyspace(
         { ...options, keyspace: name, laterTimeoutMs: importTimeoutMs },
         ({ keyspace, info }) =>
-          copy(source, keys, { keyspace, info, options: { ...levelsOf(options, info), ttlMs }, prefix, isDryRun }),
+          copy(source, keys, notes, {
+            keyspace,
+            info,
+            options: { ...levelsOf(options, info), ttlMs },
+            prefix,
+            isDryRun,
+          }),
         (client) => createForRedis(client, name, options.ca),
       );
   const { written, unknown, bad, error } = result;
@@ -64,6 +62,8 @@ export async function run({ options, args: [url = '', ...others] }: Invocation<O
     const cause = error instanceof CommandError && error.cause instanceof CommandError ? error.cause : error;
     throw failureAfter(cause, `${done}. It is safe to run the import again`, report);
   }
+  const fault = faultOfInputs([notes], options);
+  if (fault !== undefined) throw failureAfter(fault, done, report);
   if (bad > 0)
     throw new CommandError(`${done}, and left out ${counted(bad, 'key')}`, 'KEYS_LEFT_OUT', { details: report });
   return { text: done, json: report };
@@ -82,7 +82,7 @@ async function createForRedis(client: KvClient, name: string, folder: string | u
 }
 
 /** @param total the number of keys that the Redis had at the start */
-function copy(source: RedisSource, total: number, target: ImportTarget): Promise<ImportResult> {
+function copy(source: RedisSource, total: number, notes: Notes, target: ImportTarget): Promise<ImportResult> {
   // A scan may yield a key twice. The second time has the newer value.
   const importer = new Importer({ ...target, lastWins: true });
   return untilStopped((stopped) =>
@@ -102,7 +102,7 @@ function copy(source: RedisSource, total: number, target: ImportTarget): Promise
           `left out ${key.length === 0 ? '""' : showKey(isUtf8(key) ? key.toString() : key)}: ${reason}`,
         );
       };
-      return importer.run({ groups: groups(), notes: new Notes(), onBadLine }, stopped);
+      return importer.run({ groups: groups(), notes, onBadLine }, stopped);
     }),
   );
 }

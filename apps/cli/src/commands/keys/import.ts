@@ -24,6 +24,7 @@ export interface Options extends Omit<KeyspaceOptions, 'keyspace'>, LevelOptions
   readonly 'keep-going': boolean;
   readonly 'last-wins': boolean;
   readonly partial: boolean;
+  readonly 'all-expired': boolean;
 }
 
 /** A file, or `-` for standard input. */

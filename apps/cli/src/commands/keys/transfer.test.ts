@@ -126,10 +126,17 @@ it('--expires may name a field that only one of several files has', async () => 
   }
 });
 
-it('kv import skips a value whose deadline has passed', async () => {
+it('kv import skips a value whose deadline has passed, and fails if that leaves nothing', async () => {
   const input = '{"key":"gone","deadline":"2001-01-01T00:00:00Z","value":{"json":1}}';
-  const { out } = await shell('import - --json', { input });
-  expect(JSON.parse(out)).toMatchObject({ written: 0, notes: [{ code: 'expired', count: 1, firstLine: 1 }] });
+  const notes = [{ code: 'expired', count: 1, firstLine: 1 }];
+  for (const more of ['', '--ttl 30d', '--dry-run', '--keep-going']) {
+    const { code, err } = await shell(`import - --json ${more}`.trim(), { input });
+    expect([code, JSON.parse(err)]).toMatchObject([1, { error: { code: 'ALL_EXPIRED', notes } }]);
+  }
+  const accepted = await shell('import - --json --all-expired', { input });
+  expect([accepted.code, JSON.parse(accepted.out)]).toMatchObject([0, { written: 0, notes }]);
+  const mixed = await shell('import - --json', { input: `${input}\n{"key":"lasts","value":{"json":1}}` });
+  expect([mixed.code, JSON.parse(mixed.out)]).toMatchObject([0, { written: 1, notes }]);
 });
 
 describe('a file with bad lines', () => {
