@@ -43,6 +43,11 @@ export function fieldsBelow(root: unknown, path: Path): Path[] {
   return isField ? [path, ...inner] : inner;
 }
 
+/** Returns the path without its list positions, so that the same field of all items has one shape. */
+export function shapeOf(path: Path): string {
+  return JSON.stringify(path.map((step) => (/^\d+$/.test(step) ? 0 : step)));
+}
+
 export function isContainer(value: unknown): value is Fields | readonly unknown[] {
   return Array.isArray(value) || isFields(value);
 }

@@ -10,16 +10,16 @@ import type { StandardSchema } from '@kv/client-sdk';
 import { CollectionError } from '../base/errors.ts';
 import { stepsOf } from '../base/schema.ts';
 import { declaredDefaults } from './declared-defaults.ts';
-import { differences, fieldsBelow, isContainer, type Path, replaced, valueAt, within } from './paths.ts';
+import { differences, fieldsBelow, type Path, replaced, shapeOf, valueAt, within } from './paths.ts';
 import { type Fields, fromJson, isFields, setField, toJson } from './values.ts';
-import { varyingDefaults } from './varying-defaults.ts';
+import { firstVarying, varyingDefaults } from './varying-defaults.ts';
 
 export interface StoredForm<Output> {
   /** In the JSON form that `toJson` returns. */
   readonly json: unknown;
   /** The value that a read returns. It differs from the first output only if the schema makes a value that it cannot read back. */
   readonly output: Output;
-  /** The path of a default that cannot be stored. Each read would generate that default again. */
+  /** The path of a default that may vary and cannot be stored. Each read would generate that default again. */
   readonly unstored?: Path | undefined;
 }
 
@@ -95,7 +95,7 @@ export function checkDefaults(
   names: { readonly collection: string; readonly id: string },
 ): void {
   if (unstored === undefined) return;
-  const found = `the default of ${unstored.join('.')} in ${subject} cannot be stored in a form that the schema reads back`;
+  const found = `the default of ${unstored.join('.')} in ${subject} may vary between reads, and cannot be stored in a form that the schema reads back`;
   const advice =
     'set the field, or let the schema keep its name and accept its own default as JSON, a date, a BigInt or bytes';
   throw new CollectionError('SCHEMA', `${found}: ${advice}`, names);
@@ -186,7 +186,12 @@ async function withReadableDefaults(
   const formsOf = (path: Path): unknown[] => declared.get(path.at(-1) ?? '') ?? [];
   for (let at = 0; left.some((path) => at < formsOf(path).length); at += 1)
     left = await add(left, (_, path) => formsOf(path)[at]);
-  return { completed, unstored: left.find((path) => !isEmpty(valueAt(output, path))) };
+  // Every read gets a constant default again, so it need not be stored.
+  const rerun = async (): Promise<unknown> => {
+    const result = await trial(schema, input);
+    return 'output' in result ? result.output : undefined;
+  };
+  return { completed, unstored: await firstVarying(schema, output, left, rerun) };
 }
 
 /**
@@ -233,7 +238,7 @@ function listOf(value: unknown): unknown {
  * The same field of all items of a list stays in one part, so a long list needs no more tests than a short one.
  * @param test returns undefined if all paths pass, or else the paths at which something went wrong
  */
-async function accepted(
+export async function accepted(
   all: readonly Path[],
   test: (paths: readonly Path[]) => Promise<readonly Path[] | undefined>,
 ): Promise<readonly Path[]> {
@@ -261,11 +266,6 @@ function partsToRetry(paths: readonly Path[], faults: readonly Path[]): Path[][]
   return [false, true].map((isFirst) => paths.filter((path) => first.has(shapeOf(path)) === isFirst));
 }
 
-/** Returns the path without its list positions, so that the same field of all items has one shape. */
-function shapeOf(path: Path): string {
-  return JSON.stringify(path.map((step) => (/^\d+$/.test(step) ? 0 : step)));
-}
-
 /** Adds the fields that only the output has, at any depth. */
 function withDefaults(input: unknown, output: unknown): unknown {
   if (Array.isArray(input) && Array.isArray(output)) return input.map((item, at) => withDefaults(item, output[at]));
@@ -290,11 +290,4 @@ function jsonOf(value: unknown): unknown {
   } catch {
     return undefined;
   }
-}
-
-/** An empty default, as in `z.url().default('')`, only marks a missing value. Every read gets the same default, so it need not be stored. */
-function isEmpty(value: unknown): boolean {
-  if (value instanceof Set || value instanceof Map) return value.size === 0;
-  if (isContainer(value)) return Object.keys(value).length === 0;
-  return !value || value === Infinity || value === -Infinity;
 }

@@ -193,6 +193,28 @@ describe('a default', () => {
     ['a time of day', z.instanceof(Temporal.PlainTime).default(() => Temporal.Now.plainTimeISO())],
     ['a day, which two runs agree on', z.instanceof(Temporal.PlainDate).default(day)],
     ['a value of any type', z.any().default(day)],
+    ['a day as text', z.uuid().default(() => new Date().toISOString().slice(0, 10))],
+    [
+      'the present second',
+      z
+        .int()
+        .max(0)
+        .default(() => Math.floor(Date.now() / 1000)),
+    ],
+    [
+      'a later time',
+      z
+        .int()
+        .max(0)
+        .default(() => Date.now() + 1e10),
+    ],
+    [
+      'a number that two runs agree on',
+      z
+        .int()
+        .max(-1)
+        .default(() => Math.floor((drawn += 1) / 16)),
+    ],
     [
       'a text that the schema changes',
       z
@@ -258,15 +280,21 @@ describe('a default', () => {
     ['an empty list', words.default([]), []],
     ['an empty object', z.object({ size: z.number().default(1) }).default({} as never), {}],
     ['an empty set', z.set(z.string()).default(() => new Set<string>()), new Set()],
-  ])('that is empty need not be stored, and hides no other one: %s', async (_, empty, read) => {
-    const Order = z.object({ n: z.number(), empty });
+    ['a set', z.set(z.string()).default(() => new Set(['a'])), new Set(['a'])],
+    ['a path in place of a URL', z.url().default('/avatar.png'), '/avatar.png'],
+    ['a number out of range', z.int().min(0).default(-1), -1],
+    ['a date out of range', z.date().min(new Date(5)).default(new Date(0)), new Date(0)],
+    ['an object', z.object({ city: z.string().min(1) }).default({ city: '' }), { city: '' }],
+    ['a converted boolean', z.literal([0, 1]).transform(Boolean).default(true), true],
+  ])('that is constant need not be stored, and hides no other one: %s', async (_, field, read) => {
+    const Order = z.object({ n: z.number(), field });
     const Dated = Order.extend({ at: z.any().default(day) });
     const db = await store.open({ orders: collection(Order), dated: collection(Dated), jobs: queue(Order) });
     const order = { n: 1 } as never;
     await db.orders.put('a', order);
     await db.orders.patch('a', { n: 2 });
     await db.jobs.enqueue(order, { id: 'a' });
-    expect(await db.orders.get('a')).toEqual({ id: 'a', n: 2, empty: read });
+    expect(await db.orders.get('a')).toEqual({ id: 'a', n: 2, field: read });
     await expect(db.dated.put('a', order)).rejects.toThrow('the default of at in');
   });
 
