@@ -188,7 +188,7 @@ describe('update of a list with fields that the schema lacks', () => {
   const ada = { role: 'clerk', name: 'Ada', isAdmin: true };
 
   it.each<[string, unknown[], (items: List) => unknown, unknown[]]>([
-    ['takes the place of another', [bea, ada], ([first]) => [first, eve], [bea, eve]],
+    ['is added', [bea, ada], (items) => [eve, ...items], [eve, bea, ada]],
     ['has another id', [{ ...ada, id: 1 }], ([only]) => [{ ...only, ...eve, id: 2 }], [{ ...eve, id: 2 }]],
     ['is a second copy', [ada], ([only]) => [{ ...only, ...eve }, only], [eve, ada]],
     ['looks like a removed one', [{ ...eve, isAdmin: true }, eve], (items) => items.slice(1), [eve]],
@@ -221,14 +221,14 @@ describe('update of a list with fields that the schema lacks', () => {
     ],
     ['changes in place', (rows) => (Object.assign(rows[1]![0]!, eve), rows), [[bea], [{ ...ada, ...eve }]]],
     ['moves to another row', (rows) => [[], rows.flat()], [[], [bea, ada]]],
-    ['is replaced', ([first]) => [first, [eve]], [[bea], [eve]]],
+    ['is removed', ([first]) => [first, []], [[bea], []]],
   ])('follows an item in a list of lists that %s', async (_, change, expected) => {
     expect(await updated(z.array(list), [[bea], [ada]], change)).toEqual(expected);
   });
 
   it('refuses an item that may be a changed or a new one', async () => {
     const change = () => [{ role: 'clerk', name: 'Eve' }];
-    await expect(updated(list, [ada], change)).rejects.toThrow('write { ...item } to change it');
+    await expect(updated(list, [ada], change)).rejects.toThrow('the stored field 0.isAdmin,');
     expect(await kv.keyspace('strong').get(`key:${keys}`)).toEqual([ada]);
   });
 
@@ -283,8 +283,8 @@ describe('update of an inner object with fields that the schema lacks', () => {
   it('follows the objects of a rebuilt map, and refuses a look-alike inside a new object', async () => {
     const team = z.object({ members: z.record(z.string(), email) });
     const stored = { members: { ada: verified, bea: verified } };
-    const rebuild = ({ members }: z.output<typeof team>) => ({ members: { ada: members['ada'], eve } });
-    expect(await updated(team, stored, rebuild)).toEqual({ members: { ada: verified, eve } });
+    const rebuild = ({ members }: z.output<typeof team>) => ({ members: { ...members, eve } });
+    expect(await updated(team, stored, rebuild)).toEqual({ members: { ...stored.members, eve } });
     const lookAlike = () => ({ members: { ada: { address: 'ada@x' }, eve } });
     await expect(updated(team, stored, lookAlike)).rejects.toMatchObject(refusal);
   });

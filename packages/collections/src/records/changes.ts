@@ -12,7 +12,7 @@ export interface Changes {
   readonly fields: Fields;
   /** The fields that the caller gave as `undefined`, at any depth outside lists. */
   readonly missing: readonly Path[];
-  /** The caller's own object, which has the marks of `withMarks`. */
+  /** The caller's own object, whose inner objects may come from the argument of its function. */
   readonly original: Fields;
 }
 

@@ -1,7 +1,8 @@
 /** An older program patches the objects in which a newer one has stored more fields. */
-import { expect, it } from 'vitest';
+import { isDeepStrictEqual } from 'node:util';
+import { describe, expect, it } from 'vitest';
 import { z } from 'zod';
-import { collection } from '../index.ts';
+import { collection, remove } from '../index.ts';
 import { fixture } from '../testing/fixture.ts';
 
 const store = fixture();
@@ -33,8 +34,8 @@ it.each<[string, object | ((user: User) => object), object]>([
   ['names the hidden field', (user: User) => ({ home: { ...user.home, flat: '1', role: 'admin' } }), {}],
   [
     'moves in a list',
-    ({ trips }: User) => ({ trips: [{ city: 'Bern' }, trips[1]] }),
-    { trips: [{ city: 'Bern' }, oslo] },
+    ({ trips }: User) => ({ trips: [{ city: 'Bern' }, ...trips.toReversed()] }),
+    { trips: [{ city: 'Bern' }, oslo, rome] },
   ],
   [
     'is spread in a list',
@@ -75,4 +76,50 @@ it('an item copied with a spread keeps its undeclared fields, even if a default 
   const schema = z.object({ trips: z.array(Place.extend({ code: z.number().default(() => (drawn += 1)) })) });
   const changes = ({ trips }: User) => ({ trips: [{ ...trips[0], city: 'Bern' }] });
   expect(await patched({ trips: [rome] }, changes, schema)).toMatchObject({ trips: [{ ...rome, city: 'Bern' }] });
+});
+
+it('a patch keeps the undeclared fields of an object that moves to another field, also if that field shows them', async () => {
+  const move = ({ trips }: User) => ({ trips: trips.slice(1), past: [{ ...trips[0], city: 'Bern' }] });
+  for (const past of [z.array(Place), z.array(z.any())]) {
+    const schema = Old.extend({ past: past.optional() });
+    expect(await patched(ada, move, schema)).toEqual({ home, trips: [oslo], past: [{ ...rome, city: 'Bern' }] });
+  }
+});
+
+it.each<[string, object | ((user: User) => object), string]>([
+  ['edits an item without a function', { trips: [{ city: 'Rome' }, { city: 'Bern' }] }, 'trips.1.paid'],
+  ['moves an object without a function', { trips: remove, past: [{ city: 'Rome' }] }, 'trips.0.paid'],
+  ['moves an item to a field that refuses it', ({ trips }: User) => ({ trips: [], strict: trips }), 'strict.0.paid'],
+])('a patch that %s is refused, and names the field', async (_, changes, path) => {
+  const schema = Old.extend({ past: z.array(Place), strict: z.array(Place.strict()) }).partial();
+  await expect(patched(ada, changes, schema)).rejects.toThrow(`the stored field ${path}, which`);
+  expect(await store.raw.get('users/a')).toMatchObject({ fields: ada });
+});
+
+it('the function of a patch can compare one object while it spreads another', async () => {
+  const changes = (user: User) => ({
+    home: { ...user.home, city: 'London' },
+    name: String(isDeepStrictEqual(user.trips[0], { city: 'Rome' })),
+  });
+  expect(await patched(ada, changes)).toEqual({ ...ada, home: { ...home, city: 'London' }, name: 'true' });
+});
+
+describe('a patch of an object that the schema converts from an older shape', () => {
+  const phones = z.object({ phones: z.array(z.string()) });
+  const older = z.object({ phone: z.string() }).transform(({ phone }) => ({ phones: [phone] }));
+  const schema = z.object({ contact: z.union([older, phones]) });
+  const add = ({ contact }: z.output<typeof schema>) => ({ contact: { ...contact, phones: [...contact.phones, '2'] } });
+
+  it.each([{}, { phones: ['1'] }])('stores the change, and keeps the undeclared fields (%j)', async (more) => {
+    const stored = { contact: { phone: '1', verified: true, ...more }, top: 1 };
+    expect(await patched(stored, add as never, schema)).toEqual({
+      contact: { phones: ['1', '2'], verified: true },
+      top: 1,
+    });
+  });
+
+  it('needs no function if the object has no undeclared fields', async () => {
+    const changes = { contact: { phones: ['2'] } };
+    expect(await patched({ contact: { phone: '1' } }, changes, schema)).toEqual(changes);
+  });
 });

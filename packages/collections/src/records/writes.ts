@@ -7,7 +7,7 @@ import { fromJson } from '../format/values.ts';
 import type { Attempt, Expiry, Found } from '../store/attempt.ts';
 import type { CatalogCollection } from '../store/catalog.ts';
 import { type AwaitSchema, unlimited } from '../store/schema-limit.ts';
-import { type Changes, checkErasesNothing } from './changes.ts';
+import type { Changes } from './changes.ts';
 import type { Item } from './declaration.ts';
 import { type Draft, type Encoded, encodeAt, encodeNew, encodePatch } from './encoding.ts';
 import { HiddenFields } from './hidden-fields.ts';
@@ -68,10 +68,8 @@ export class RecordWriter {
     const before = await this.#read(id);
     if (before === undefined) throw new CollectionError('NOT_FOUND', `${table.name} has no record ${quote(id)}`, names);
     const encode = async (): Promise<Encoded> => {
-      const hidden = new HiddenFields(table, id, before.value);
-      const given = typeof changes === 'function' ? changes(await hidden.markedRecord()) : changes;
-      if (given.missing.length > 0) checkErasesNothing(given, table.fieldsOf(id, before.value), names);
-      return await encodePatch(table, id, before.value, given.fields, await hidden.keptBy(given));
+      const [given, withHidden] = await new HiddenFields(table, id, before.value).apply(changes);
+      return await encodePatch(table, id, before.value, given.fields, withHidden);
     };
     const encoded = await this.#awaitSchema(encode());
     await this.#write(before, encoded, expiry ?? before.expiry);

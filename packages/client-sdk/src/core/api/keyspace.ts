@@ -430,16 +430,14 @@ export class Keyspace<Value = unknown, Input = Value, ListedKey extends Key = Ke
     options: UpdateOptions,
   ): Promise<UpdateResult<Value>> {
     let updated: Updated<Value> = {};
-    const changed = async (current: Value | undefined, from: readonly StoredValue[]) => {
-      updated = await this.#values.update(change, current, from, options.contentType);
+    const changed = async (read: () => MaybePromise<Value | undefined>, from: readonly StoredValue[]) => {
+      updated = await this.#values.update(change, read, from, options.contentType);
       return updated.encoded;
     };
-    const ofValue = async (current: CurrentValue): Promise<EncodedValue | undefined> =>
-      changed(current && (await this.#values.decode(key, current)), current ? [current] : []);
-    const ofSiblings = async (read: SiblingsAnswer): Promise<EncodedValue | undefined> => {
-      const entry = await this.#reader.resolvedOf(key, read);
-      return changed(valueIn(entry), read.siblings);
-    };
+    const ofValue = (current: CurrentValue): Promise<EncodedValue | undefined> =>
+      changed(() => current && this.#values.decode(key, current), current ? [current] : []);
+    const ofSiblings = (read: SiblingsAnswer): Promise<EncodedValue | undefined> =>
+      changed(async () => valueIn(await this.#reader.resolvedOf(key, read)), read.siblings);
     const result = await this.#calls.write('update', { key, options }, (bytes) => {
       const job = { key: bytes, options: withoutDate(options) };
       return (call) =>

@@ -2,9 +2,11 @@
 import { KvError } from './errors.ts';
 import type { JsonOptions } from './json.ts';
 import { type Key, keyText } from './key.ts';
+import { alteredPath, withoutOldShapes } from './read-back.ts';
+import { isEqual, type Reading } from './readings.ts';
 import { remove } from './remove.ts';
 import { type StandardSchema, validate } from './standard-schema.ts';
-import { alteredPath, isEqual, type Reading, storedFormOf, withMarks } from './stored-form.ts';
+import { type Run, type Runner, storedFormOf } from './stored-form.ts';
 import { decodeValue, type EncodedValue, encodeInPlaceOf, encodeValue } from './value.ts';
 
 export interface ValueOptions<Value> extends JsonOptions {
@@ -80,23 +82,30 @@ export class KeyspaceValues<Value> {
 
   /**
    * Calls the function of `update`, and encodes its result. Parts that it left alone keep their stored form.
-   * @param current the values that `argument` came from, oldest first
+   * @param readArgument returns a new argument for each run of the function
+   * @param current the values that the argument comes from, oldest first
    * @throws KvError INVALID_VALUE if the function returns undefined for a key with a value, SCHEMA if a changed part would
    *   read back as another value, and as {@link encode}
    */
   async update(
     change: (current: Value | undefined) => unknown,
-    argument: Value | undefined,
+    readArgument: () => MaybePromise<Value | undefined>,
     current: readonly StoredValue[],
     contentType?: string,
   ): Promise<Updated<Value>> {
     const { schema, bigint, raw } = this.#options;
+    const first = await readArgument();
     // Decode the stored values again, because the function may change its argument in place.
     const readings: Reading[] = [];
     if (schema !== undefined) {
       for (const stored of current) readings.push([this.#parse(stored), await validate(schema, this.#parse(stored))]);
     }
-    const next = await change(withMarks(argument, readings) as Value | undefined);
+    let runs = 0;
+    const run: Runner<Run> = async (track) => ({
+      next: await change(track(runs++ === 0 ? first : await readArgument())),
+    });
+    const [{ next }, form] =
+      readings.length === 0 ? [{ next: await change(first) }] : await storedFormOf(run, readings, refuseUpdate);
     if (next === remove || (next === undefined && current.length === 0)) return {};
     if (next === undefined) {
       const advice = 'return the value to keep it, or the export remove to delete the key';
@@ -114,19 +123,21 @@ export class KeyspaceValues<Value> {
       return { encoded, value: await checked };
     }
     const read = (stored: StoredValue): MaybePromise<Value> => validate(schema, this.#parse(stored));
-    const form = storedFormOf(next, readings, refuseUpdate);
     const encoded = encode(form);
-    let value = await read(encoded);
+    const value = await read(encoded);
     const path = alteredPath([form, next], value, readings);
     if (path === undefined) return { encoded, value };
-    // A schema that migrates an old shape may refuse a mix of old and new parts, but may accept its own output. So try the whole result.
-    try {
-      const whole = encode(next);
-      value = await read(whole);
-      if (isEqual(next, value)) return { encoded: whole, value };
-    } catch {
-      // Ignore this error, because the error that is thrown below is more informative.
-    }
+    // A schema that migrates an old shape may misread a mix of old and new parts, but may accept its own output.
+    const tryRead = async (whole: unknown): Promise<unknown> => {
+      try {
+        return await read(encode(whole));
+      } catch {
+        // Ignore this error, because the error that is thrown below is more informative.
+        return undefined;
+      }
+    };
+    const whole = await withoutOldShapes(next, form, tryRead, (output) => isEqual(next, output), refuseUpdate);
+    if (whole !== undefined) return { encoded: encode(whole), value: await read(encode(whole)) };
     const advice = "the keyspace's schema would read it back as another value: write its input with set and ifMatch";
     throw new KvError('SCHEMA', `update cannot change ${path.join('.') || 'the value'}, because ${advice}`);
   }
@@ -161,9 +172,8 @@ export class KeyspaceValues<Value> {
   }
 }
 
-function refuseUpdate(doubt: string): never {
-  const advice = 'To replace it, remove it in an earlier update, or write the whole value with set and ifMatch';
-  throw new KvError('SCHEMA', `update cannot tell ${doubt}. ${advice}`);
+function refuseUpdate(message: string, options?: ErrorOptions): never {
+  throw new KvError('SCHEMA', `update ${message}`, options);
 }
 
 function fail(error: unknown, key: Key, { bytes }: StoredValue): never {
