@@ -111,6 +111,7 @@ const layersOf = {
     'centres',
     'links',
     'latency',
+    'timestamps',
     'scaling',
     'years',
     'planted-bugs',

@@ -225,6 +225,14 @@ describe('runSeed', () => {
     expect((await runClean('erasure', seed)).violations).toEqual([]);
   });
 
+  it.each([1, 2, ...inSoak(3, 4)])(
+    'lets the later write of a new client win, seed %i',
+    { tags: 'thorough' },
+    async (seed) => {
+      expect((await runClean('timestamps', seed)).violations).toEqual([]);
+    },
+  );
+
   it.each([1, ...inSoak(2, 3, 4)])('loses no page of a restore, seed %i', { tags: 'thorough' }, async (seed) => {
     expect((await runClean('restore', seed)).violations).toEqual([]);
   });

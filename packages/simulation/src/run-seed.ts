@@ -18,6 +18,7 @@ import type { OperationCounts } from './scenario/recorder.ts';
 import { checkKeyspaces, type ScenarioName } from './scenario/scenarios.ts';
 import { type SeedSettings, Simulation } from './scenario/simulation.ts';
 import { ShopRun } from './shop/shop-run.ts';
+import { TimestampRun } from './timestamps/timestamp-run.ts';
 import type { Incident } from './unattended/draw.ts';
 import { UnattendedRun } from './unattended/unattended-run.ts';
 import type { FaultCount, FaultKind } from './world/kernel/fault-log.ts';
@@ -108,6 +109,7 @@ function runOf(
   | RestoreRun
   | ErasureRun
   | LatencyRun
+  | TimestampRun
   | OutageRun
   | LinkRun
   | ScalingRun
@@ -115,6 +117,7 @@ function runOf(
   if (settings.scenario === 'centres' && hasSiteOutages(settings.seed)) return new OutageRun(settings);
   if (settings.scenario === 'links') return new LinkRun(settings);
   if (settings.scenario === 'latency') return new LatencyRun(settings);
+  if (settings.scenario === 'timestamps') return new TimestampRun(settings);
   if (settings.scenario === 'maintenance') return new MaintenanceRun(settings);
   if (settings.scenario === 'restore') return new RestoreRun(settings);
   if (settings.scenario === 'erasure') return new ErasureRun(settings);

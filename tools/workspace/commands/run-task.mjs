@@ -194,6 +194,7 @@ const simulations = [
   'maintenance',
   'restore',
   'latency',
+  'timestamps',
   'scaling',
   'links',
   'years --changes 3000 --count 1',

@@ -6,6 +6,7 @@ export { checkSparesIndexes } from './api/indexed-collections.ts';
 export { storedSettings } from './api/keyspaces.ts';
 export { PageWriter } from './api/page-writer.ts';
 export { scanMessage } from './operations/scan.ts';
+export { ClockCheck } from './routing/clock-check.ts';
 export { type Ending, type NextStep, RequestOutcome } from './routing/request-outcome.ts';
 export { type Queued, SendQueue } from './routing/send-queue.ts';
 export { WriteClock } from './routing/write-clock.ts';

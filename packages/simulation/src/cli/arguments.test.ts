@@ -36,7 +36,7 @@ describe('parseArguments', () => {
   it.each([
     [
       '--scenario wild',
-      '--scenario must be one of eventual, strong, siblings, mixed, calm, membership, watch, strong-watch, centres, atomic, unattended, replacement, collections, overload, recovery, maintenance, restore, latency, scaling, links, years, erasure, got wild',
+      '--scenario must be one of eventual, strong, siblings, mixed, calm, membership, watch, strong-watch, centres, atomic, unattended, replacement, collections, overload, recovery, maintenance, restore, latency, timestamps, scaling, links, years, erasure, got wild',
     ],
     ['--count 0', '--count must be an integer from 1 to 1000000, got 0'],
     ['--seed x', '--seed must be an integer'],

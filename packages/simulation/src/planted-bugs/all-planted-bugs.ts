@@ -85,6 +85,7 @@ export function bugsWithin(scenario: ScenarioName): readonly PlantedBug[] {
     'maintenance',
     'restore',
     'latency',
+    'timestamps',
     'scaling',
     'links',
     'years',

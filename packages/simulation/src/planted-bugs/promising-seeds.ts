@@ -15,6 +15,7 @@ import { drawRecovery, type RecoveryLoad, recoveryOptions } from '../recovery/dr
 import type { FaultEpisode } from '../scenario/fault-plan.ts';
 import type { ScenarioName } from '../scenario/scenarios.ts';
 import { Simulation } from '../scenario/simulation.ts';
+import { timestampOptions } from '../timestamps/timestamp-run.ts';
 import { drawRun, healAfterMs, type Incident, longerThanRunMs } from '../unattended/draw.ts';
 import { yearsOptions } from '../years/draw.ts';
 import { plantedBug } from './all-planted-bugs.ts';
@@ -370,6 +371,7 @@ export function* promisingSeeds(
     if (scenario === 'overload') return { load: drawLoad(seed), options: optionsOf(seed, drawLoad(seed)), plan: [] };
     if (scenario === 'maintenance') return { options: drawMaintenance(seed).options, plan: [] };
     if (scenario === 'restore') return { options: drawRestore(seed).options, plan: [] };
+    if (scenario === 'timestamps') return { options: timestampOptions(seed), plan: [] };
     if (scenario === 'years') return { options: yearsOptions(seed), plan: [] };
     if (scenario === 'erasure') return { erasure: drawErasure(seed), options: drawErasure(seed).options, plan: [] };
     if (scenario === 'links') {

@@ -1,6 +1,6 @@
-/** Bugs in the SDK's decisions about a write that a node may have applied. */
+/** Bugs in the SDK's decisions about the timestamp and the outcome of a write. */
 import { type createClientWith, KvClient } from '@kv/client-sdk/core';
-import { clusterAt, type Ending, type NextStep, RequestOutcome } from '@kv/client-sdk/internal';
+import { ClockCheck, clusterAt, type Ending, type NextStep, RequestOutcome } from '@kv/client-sdk/internal';
 import type { PlantedBug } from '../scenario/planted-bug.ts';
 
 export const lostConnectionIsHarmless: PlantedBug = {
@@ -33,6 +33,20 @@ export const restampsRetries: PlantedBug = {
       }
     },
   ),
+};
+
+export const trustsLateReading: PlantedBug = {
+  name: 'trusts-late-reading',
+  wrong: 'has a client that stamps its writes by any reading of the time, however late it was',
+  within: 'timestamps',
+  createClient: (ports, target) => {
+    class Check extends ClockCheck {
+      constructor(dependencies: ConstructorParameters<typeof ClockCheck>[0]) {
+        super({ ...dependencies, clock: { lagMs: () => 0, ageMs: () => 0 } });
+      }
+    }
+    return new KvClient(clusterAt(ports, target, { Check }));
+  },
 };
 
 function clientWith(Outcome: typeof RequestOutcome): typeof createClientWith {

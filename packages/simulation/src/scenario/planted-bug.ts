@@ -29,12 +29,13 @@ export interface PlantedBug extends Replacements {
     | 'maintenance'
     | 'restore'
     | 'latency'
+    | 'timestamps'
     | 'links'
     | 'years'
     | 'erasure';
   /** Makes the SDK clients of `overload` and `latency`. */
   readonly connect?: typeof connectWith;
-  /** Makes the SDK clients of the scenarios with `hasSdk`. */
+  /** Makes the SDK clients of `timestamps`, and of the scenarios with `hasSdk`. */
   readonly createClient?: typeof createClientWith;
   /** True if the bug shows only where partitions split. */
   readonly needsSplits?: boolean;

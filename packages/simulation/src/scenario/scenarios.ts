@@ -62,6 +62,7 @@ export interface Scenario {
  * - `maintenance`: the next node goes down as soon as all say that they have caught up. See `maintenance/`.
  * - `restore`: a client sends pages while nodes fail, a server joins, and the partitions split. See `restore/`.
  * - `latency`: a light load beside one node that pauses, restarts or is slow. See `latency/`.
+ * - `timestamps`: clients with a late reading of the time take turns in writing a key. See `timestamps/`.
  * - `scaling`: the autoscaler sizes a cluster in three zones, while moves stall and its leader crashes. See `scaling/`.
  * - `links`: the nodes have the connections of real nodes, which are forgotten, cut or too narrow. See `links/`.
  * - `years`: servers, keyspaces and tokens come and go by the hundred, and nothing may grow. See `years/`.
@@ -86,6 +87,7 @@ export const scenarioNames = [
   'maintenance',
   'restore',
   'latency',
+  'timestamps',
   'scaling',
   'links',
   'years',
@@ -128,6 +130,7 @@ export const scenarios: Readonly<Record<ScenarioName, Scenario>> = {
   maintenance: { keyspaces: ['eventual', 'strong', 'siblings'], faults: true },
   restore: { keyspaces: ['eventual'], faults: true },
   latency: { keyspaces: ['eventual', 'strong', 'siblings'], faults: true },
+  timestamps: { keyspaces: ['eventual'], faults: true },
   scaling: { keyspaces: ['eventual', 'strong'], faults: true },
   links: { keyspaces: ['eventual', 'strong', 'siblings'], faults: true },
   years: { keyspaces: ['eventual', 'strong', 'siblings'], faults: true },

@@ -21,6 +21,7 @@ import { checkChange } from '../operations/keyspace-change.ts';
 import { judgeChange } from '../operations/verdict.ts';
 import { KeyWatches, type WatchDependencies } from '../operations/watch.ts';
 import { CallClock, within } from '../routing/call-context.ts';
+import { ClockCheck } from '../routing/clock-check.ts';
 import { makeContact, tryEachOnce } from '../routing/first-contact.ts';
 import type { QuickReplicas } from '../routing/hedge.ts';
 import type { Home } from '../routing/home.ts';
@@ -70,6 +71,7 @@ interface BuildParts extends ReplacedParts {
 export interface ReplacedParts {
   readonly Queue?: typeof SendQueue;
   readonly Outcome?: typeof RequestOutcome;
+  readonly Check?: typeof ClockCheck;
 }
 
 /** The minimum time between two background fetches of the topology. */
@@ -84,6 +86,9 @@ const hedgedShare = 0.02;
  * unresponsive, and hedges would then repeat the work. Further requests at a frozen node hedge once the next node has answered a ping.
  */
 const maxHedgeBurst = 10;
+/** If a node has not told the time this long after the usual round trip, the client asks the next node too. */
+const timeWithinMs = 100;
+const maxAskedForTime = 3;
 
 export class Cluster implements ClusterView {
   readonly observers: Observers = new Observers();
@@ -129,7 +134,7 @@ export class Cluster implements ClusterView {
   readonly #lockCallDependencies: KeyspaceCallDependencies;
 
   constructor(ports: ClientPorts, target: Target, parts: BuildParts) {
-    const { place, quick, compression, Queue = SendQueue, Outcome = RequestOutcome } = parts;
+    const { place, quick, compression, Queue = SendQueue, Outcome = RequestOutcome, Check = ClockCheck } = parts;
     const drawId = (): string => ports.random.bytes(16).toHex();
     this.#ports = ports;
     this.dateOffsetMs = ports.dateOffsetMs;
@@ -203,6 +208,12 @@ export class Cluster implements ClusterView {
     this.#home = parts.Home && new parts.Home({ ports, target, ...this.#fetching });
     this.#requests = {
       ...{ ports, alarm: new Alarm(ports), queue: this.#queue, peers: this.#peers, clock: this.#clock },
+      entry: new Check({
+        ports,
+        clock: this.#clock,
+        ask: () => this.#askForTime(),
+        enter: (queued) => this.#queue.enter(queued),
+      }),
       Outcome,
       quick,
       compression,
@@ -211,7 +222,7 @@ export class Cluster implements ClusterView {
       seeds: target.nodes,
       replaced: (tried) => this.#replaced(tried),
     };
-    const lockRequests = { ...this.#requests, queue: this.#lockQueue };
+    const lockRequests = { ...this.#requests, queue: this.#lockQueue, entry: this.#lockQueue };
     this.#lockCallDependencies = {
       ...this.#callDependencies,
       // Let the node compute a lock's expiry time. The client's estimate of the node's clock may be behind, so the lock would expire early.
@@ -351,11 +362,27 @@ export class Cluster implements ClusterView {
     this.#lockQueue.close();
   }
 
+  /** Returns all addresses, beginning with those that will probably answer first. */
+  #anyNode(): readonly string[] {
+    const known = this.topology.addresses;
+    const open = known.filter((address) => this.#peers.at(address).isOpen);
+    return this.#peers.bestFirst([...new Set([...open, ...this.#target.nodes, ...known])]);
+  }
+
+  /** Each answer carries the node's clock, and a node answers a request for the topology at once. The topology itself is not needed. */
+  async #askForTime(): Promise<void> {
+    const addresses = this.#anyNode().slice(0, maxAskedForTime);
+    const withinMs = addresses.length * (timeWithinMs + this.#peers.quickestMs);
+    const fetching = { ...this.#fetching, learn: () => undefined };
+    const { clock, timers, random } = this.#ports;
+    // These ports cannot look up host names, so the question does not wait for DNS if its link is open.
+    const ports = { clock, timers, random, transport: {} };
+    await tryEachOnce(ports, addresses, withinMs, (address) => fetchTopology(fetching, address)).catch(() => undefined);
+  }
+
   async #refreshFromAny(): Promise<TopologyState> {
     const peers = this.#peers;
-    const known = this.topology.addresses;
-    const open = known.filter((address) => peers.at(address).isOpen);
-    const addresses = peers.bestFirst([...new Set([...open, ...this.#target.nodes, ...known])]);
+    const addresses = this.#anyNode();
     const failures: string[] = [];
     for (const address of addresses) {
       const fetched = await this.#fetch(address, { spread: true });

@@ -2,7 +2,7 @@
  * Makes the first connection to a cluster, at one of the given addresses. A new client accepts any cluster, and a host name may now point
  * to another cluster. So the client waits for DNS, and uses a cached answer only if the lookup fails or has taken half of the time.
  */
-import type { ClientPorts, Timer } from '../transport/ports.ts';
+import type { ClientPorts, Timer, Transport } from '../transport/ports.ts';
 import { defaultGreetingMs } from '../transport/session.ts';
 import { defaultTimeoutMs, type Target } from '../transport/target.ts';
 import { KvError } from '../values/errors.ts';
@@ -16,6 +16,9 @@ const firstTryMs = 1000;
 const maxPauseMs = 250;
 
 type Failed = Extract<Fetched, { failure: string }>;
+type ContactPorts = Pick<ClientPorts, 'clock' | 'timers' | 'random'> & {
+  readonly transport: Pick<Transport, 'refresh'>;
+};
 type Fetch = (address: string, withinMs?: number) => Promise<Fetched>;
 
 /**
@@ -76,7 +79,7 @@ function tryInOrder(
  * @throws KvError UNREACHABLE, UNAUTHENTICATED, MEMBERS_TOO_OLD
  */
 export async function tryEachOnce(
-  ports: ClientPorts,
+  ports: ContactPorts,
   nodes: readonly string[],
   timeoutMs: number,
   fetch: Fetch,
@@ -102,7 +105,7 @@ interface Schedule {
  * address is tried again.
  */
 function keepTrying(
-  { clock, timers, random, transport }: ClientPorts,
+  { clock, timers, random, transport }: ContactPorts,
   { nodes, startWithinMs, retryForMs, limitMs }: Schedule,
   fetch: Fetch,
   failures: Map<string, Failed>,

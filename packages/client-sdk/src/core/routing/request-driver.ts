@@ -30,7 +30,7 @@ import {
   unsendableError,
 } from './request.ts';
 import type { Ending, RequestOutcome } from './request-outcome.ts';
-import type { Queued } from './send-queue.ts';
+import type { Queued, SendQueue } from './send-queue.ts';
 import { onAbort } from './signals.ts';
 import type { WriteClock } from './write-clock.ts';
 
@@ -43,6 +43,8 @@ export interface RequestDriverDependencies extends HedgeDependencies {
   /** Returns CLUSTER_REPLACED if these addresses have all failed and another cluster answers at a seed. */
   readonly replaced: (tried: () => readonly string[]) => KvError | undefined;
   readonly clock: Pick<WriteClock, 'latest' | 'observed' | 'refusedAsAhead' | 'leadBy'>;
+  /** Gets each new request, and passes it on to `queue`. */
+  readonly entry: Pick<SendQueue, 'enter'>;
   readonly compression?: Pick<Compression, 'plainAnswer'> | undefined;
   readonly Outcome: typeof RequestOutcome;
 }
@@ -62,7 +64,7 @@ export function runRequest<Result>(
   call: CallContext,
 ): Promise<Result> {
   return new Promise((resolve, reject) => {
-    dependencies.queue.enter(new RequestDriver(dependencies, request, call, resolve, reject));
+    dependencies.entry.enter(new RequestDriver(dependencies, request, call, resolve, reject));
   });
 }
 

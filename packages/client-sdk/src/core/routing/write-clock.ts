@@ -14,6 +14,10 @@ import type { NodeClock } from '../transport/session.ts';
 const maxDeadlineMs = 253_402_300_799_999;
 /** This machine's wall clock and monotonic clock are trusted while they drift apart by no more than this. */
 const maxDriftMs = 1000;
+/** A reading is stale after this time, in which a quartz clock drifts by a few milliseconds. */
+const staleAfterMs = 60_000;
+/** A reading is also stale once the wall clock has gained this much on the monotonic clock: it was set, or the machine has slept. */
+const maxGainMs = 5;
 /**
  * If nodes refuse the client's stamps for this long, and none of them knows the highest observed version, the client stops stamping above
  * that version. A reachable member would have spread the version sooner. The time is below the default timeout, so that a single call can
@@ -21,11 +25,16 @@ const maxDriftMs = 1000;
  */
 const maxUnknownMs = 3000;
 
-/** A reading of a node's clock, with this machine's clocks at the time of its arrival. */
-interface HeardClock {
-  readonly nodeMs: number;
+interface OwnClocks {
   readonly wallMs: number;
   readonly monotonicMs: number;
+}
+
+/** A reading of a node's clock, with this machine's clocks at the time of its arrival. */
+interface HeardClock extends OwnClocks {
+  readonly nodeMs: number;
+  /** By how much the node's clock may have been later than `nodeMs`. */
+  readonly lagMs: number;
 }
 
 /** The part of the clock that a write uses. */
@@ -73,9 +82,24 @@ export class WriteClock {
     this.#isEstimateRefused = false;
     const { ms, ageMs } = clock;
     // The clock reading may be up to one round trip old. So keep the previous estimate if it is later, but by no more than that round trip.
-    const known = this.#knownMs();
-    const nodeMs = Math.min(Math.max(ms, known ?? ms), ms + ageMs);
-    this.#node = { nodeMs, ...this.#ownClocks() };
+    const own = this.#ownClocks();
+    const known = this.#knownMs(own) ?? ms;
+    const nodeMs = Math.min(Math.max(ms, known), ms + ageMs);
+    const latestMs = Math.min(known + this.lagMs(own), ms + ageMs);
+    this.#node = { nodeMs, lagMs: Math.max(0, latestMs - nodeMs), wallMs: own.wallMs, monotonicMs: own.monotonicMs };
+  }
+
+  /** Returns by how much the estimate of the nodes' time may be behind. It is infinite if there is no reading, or only a stale one. */
+  lagMs(own: OwnClocks = this.#ownClocks()): number {
+    if (this.#node === undefined) return Infinity;
+    const { byWall, byMonotonic } = this.#since(this.#node, own);
+    return byMonotonic > staleAfterMs || byWall - byMonotonic > maxGainMs ? Infinity : this.#node.lagMs;
+  }
+
+  /** Returns the time since the last reading. It is infinite if there is none, or only a stale one. */
+  ageMs(): number {
+    const own = this.#ownClocks();
+    return this.#node && this.lagMs(own) < Infinity ? own.monotonicMs - this.#node.monotonicMs : Infinity;
   }
 
   /** Records an existing version. Later stamps are higher than this version, as long as some node still knows the version. */
@@ -131,9 +155,9 @@ export class WriteClock {
    * Estimates the nodes' time. Returns undefined if no node has reported it, or if this machine's two clocks disagree about the time since
    * that report.
    */
-  #knownMs(): number | undefined {
+  #knownMs(own: OwnClocks = this.#ownClocks()): number | undefined {
     if (this.#node === undefined) return undefined;
-    const { byWall, byMonotonic } = this.#since(this.#node);
+    const { byWall, byMonotonic } = this.#since(this.#node, own);
     return Math.abs(byWall - byMonotonic) > maxDriftMs ? undefined : this.#node.nodeMs + byMonotonic;
   }
 
@@ -143,16 +167,18 @@ export class WriteClock {
    */
   nowMs(): number {
     if (this.#node === undefined) return this.#clock.wallMs();
-    const { byWall, byMonotonic } = this.#since(this.#node);
+    const { byWall, byMonotonic } = this.#since(this.#node, this.#ownClocks());
     return this.#node.nodeMs + Math.max(byWall, byMonotonic);
   }
 
-  #since(heard: HeardClock): { readonly byWall: number; readonly byMonotonic: number } {
-    const { wallMs, monotonicMs } = this.#ownClocks();
+  #since(
+    heard: HeardClock,
+    { wallMs, monotonicMs }: OwnClocks,
+  ): { readonly byWall: number; readonly byMonotonic: number } {
     return { byWall: wallMs - heard.wallMs, byMonotonic: monotonicMs - heard.monotonicMs };
   }
 
-  #ownClocks(): Omit<HeardClock, 'nodeMs'> {
+  #ownClocks(): OwnClocks {
     return { wallMs: this.#clock.wallMs(), monotonicMs: this.#clock.monotonicMs() };
   }
 }
