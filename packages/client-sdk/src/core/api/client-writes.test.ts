@@ -141,9 +141,8 @@ describe('a write', () => {
   });
 
   it('is stamped with the time of the nodes after they refuse a stamp as too far ahead', async () => {
-    const nodesMs = cluster.time.wallAheadMs;
+    const nodesMs = cluster.time.wallAheadMs - 60_000;
     cluster.stampOf = () => ({ ms: Math.trunc(nodesMs + cluster.time.now), counter: 0 });
-    cluster.time.wallAheadMs += 60_000;
     cluster.everywhere((message, node) => {
       const stamped = message.type === 'put' ? (message.version?.ms ?? 0) : 0;
       const answer =

@@ -69,6 +69,15 @@ describe('WriteClock', () => {
     expect(clock.deadlineAfter(5000)).toBe(2e12 + 3_605_000);
   });
 
+  it('does not follow a small step of the wall clock, but no longer vouches for its estimate', () => {
+    const own = { wallMs: 1e12, monotonicMs: 500 };
+    const clock = new WriteClock({ wallMs: () => own.wallMs, monotonicMs: () => own.monotonicMs }, () => actor);
+    clock.heard({ ms: 2e12, counter: 0 }, told(2e12, 7));
+    expect(clock.lagMs()).toBe(7);
+    own.wallMs += 300;
+    expect([clock.stamp().ms, clock.lagMs()]).toEqual([2e12, Infinity]);
+  });
+
   it('is set back once to the stamp of the refusing node, however many refusals follow', () => {
     const { clock, pass, cluster } = machine(0);
     clock.heard({ ms: cluster() + 3000, counter: 0 }, told(cluster() + 3000));

@@ -162,13 +162,13 @@ export class WriteClock {
   }
 
   /**
-   * Estimates the nodes' time with whichever local clock has advanced more, because the monotonic clock may stop while the machine sleeps.
-   * Erring ahead is safer: nodes refuse a stamp that is too far ahead, but cannot detect one that is behind.
+   * Estimates the nodes' time by the monotonic clock. That clock may stop while the machine sleeps, so the wall clock counts if it has
+   * gained much. Nodes refuse a stamp that is wrongly so far ahead. They would accept a smaller lead, which would beat later writes.
    */
   nowMs(): number {
     if (this.#node === undefined) return this.#clock.wallMs();
     const { byWall, byMonotonic } = this.#since(this.#node, this.#ownClocks());
-    return this.#node.nodeMs + Math.max(byWall, byMonotonic);
+    return this.#node.nodeMs + (byWall - byMonotonic > maxDriftMs ? byWall : byMonotonic);
   }
 
   #since(
