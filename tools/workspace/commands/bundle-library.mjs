@@ -317,7 +317,10 @@ function entriesOf(name) {
 /** @param {string} name @returns the sources for particular runtimes, by their names in the bundle. They have no types of their own. */
 function variantsOf(name) {
   return Object.fromEntries(
-    entriesOf(name).flatMap(({ runtimes }) => runtimes.map(({ source }) => [fileOf(source), source])),
+    entriesOf(name).flatMap(({ source: usual, runtimes }) =>
+      // The condition `node` names the usual source. Its bundle must not be replaced by one that is trimmed for the web.
+      runtimes.filter(({ source }) => source !== usual).map(({ source }) => [fileOf(source), source]),
+    ),
   );
 }
 
