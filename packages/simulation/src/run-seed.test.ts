@@ -42,6 +42,7 @@ const bugsOfCi = [
   'keeps-links-to-itself',
   'lost-connection-is-harmless',
   'no-sync-before-ack',
+  'page-lacks-one-quorum',
   'page-without-quorum',
   'passes-send-queue',
   'remembers-departed',

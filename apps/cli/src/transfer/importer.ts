@@ -1,5 +1,6 @@
 /** Checks entries and writes them, many at once. */
 import { type Keyspace, type KeyspaceInfo, KvError, type ReadOptions, type SetOptions } from '@kv/client-sdk';
+import { oneOfMany } from '@kv/client-sdk/internal';
 import { describeLargeValue, maxValueBytesIn } from '@kv/cluster-node/internal';
 import { maxKeyBytes } from '@kv/wire/internal';
 import { failureOf } from '../data/failures.ts';
@@ -173,11 +174,21 @@ export class Importer {
       // Give all values the same context. Each then replaces what the key had before, but no value replaces another.
       const context =
         info.conflict === 'siblings' ? (await keyspace.getSiblings(key, { r, level, signal })).context : undefined;
-      if (values.length === 0) await keyspace.delete(key, { w, level, sloppy, context, signal });
+      if (values.length === 0) await keyspace.delete(key, { w, level, sloppy, context, signal, [oneOfMany]: true });
       for (const { bytes, contentType, expiresAt, ttlMs: own } of values) {
         const ttlMs = expiresAt === undefined ? (own ?? options.ttlMs) : undefined;
         // List the options one by one, because spread syntax would cost a tenth of the write's time.
-        await keyspace.set(key, bytes, { w, level, sloppy, contentType, context, expiresAt, ttlMs, signal });
+        await keyspace.set(key, bytes, {
+          w,
+          level,
+          sloppy,
+          contentType,
+          context,
+          expiresAt,
+          ttlMs,
+          signal,
+          [oneOfMany]: true,
+        });
         isBegun = true;
       }
       this.written += 1;

@@ -12,3 +12,4 @@ export { type Queued, SendQueue } from './routing/send-queue.ts';
 export { WriteClock } from './routing/write-clock.ts';
 export { splitAddress } from './transport/target.ts';
 export { decodeKey, encodeKey } from './values/key.ts';
+export { oneOfMany } from './values/options.ts';

@@ -1,6 +1,7 @@
 /**
  * The keys below the prefix of an adapter. `clear()` deletes only entries that are certainly the adapter's own. For the others it stores a
  * note, which never expires and makes the adapter ignore ("hide") them. All requests here are steps of a call that the adapter has begun.
+ * A method's `steps` are the options of its requests: `stepOptions`, or `pagedStepOptions` for one of many keys.
  */
 import { stepOptions } from '../core/api/call-steps.ts';
 import { deleteScanned } from '../core/api/delete-prefix.ts';
@@ -33,14 +34,14 @@ export class AdapterKeys {
     this.prefix = prefix;
   }
 
-  async get(key: string): Promise<unknown> {
-    const entry = await this.#keyspace.getEntry(key, stepOptions);
+  async get(key: string, steps: object = stepOptions): Promise<unknown> {
+    const entry = await this.#keyspace.getEntry(key, steps);
     return entry.found && !(await this.#isHidden(key, entry)) ? entry.value : undefined;
   }
 
-  async has(key: string): Promise<boolean> {
+  async has(key: string, steps: object = stepOptions): Promise<boolean> {
     try {
-      const entry = await describeValue(this.#keyspace, key);
+      const entry = await describeValue(this.#keyspace, key, steps);
       return entry !== undefined && !(await this.#isHidden(key, entry));
     } catch (error) {
       if (error instanceof KvError && error.code === 'UNDECODABLE_VALUE') return true;
@@ -52,11 +53,17 @@ export class AdapterKeys {
    * @param ms the time to live. As in Keyv and unstorage, a value with a negative one has expired. One beyond the limit means for ever.
    * @param isExact see {@link markedType}
    */
-  async set(key: string, value: unknown, ms: number | undefined, isExact?: boolean): Promise<void> {
+  async set(
+    key: string,
+    value: unknown,
+    ms: number | undefined,
+    isExact?: boolean,
+    steps: object = stepOptions,
+  ): Promise<void> {
     if (ms !== undefined && ms < 0) return await this.delete(key);
     const ttlMs = ms === undefined ? undefined : ms > maxTtlMs ? 0 : Math.ceil(ms);
     const contentType = markedType(value, ownerMark(this.#adapter, this.prefix), isExact);
-    await this.#order.run(key, 'write', () => this.#keyspace.set(key, value, { ttlMs, contentType, ...stepOptions }));
+    await this.#order.run(key, 'write', () => this.#keyspace.set(key, value, { ttlMs, contentType, ...steps }));
   }
 
   async delete(key: string): Promise<void> {
@@ -64,10 +71,10 @@ export class AdapterKeys {
   }
 
   /** Deletes the key. Returns true if it had a value, or if that is unknown because the key cannot be read. */
-  deleteIfThere(key: string): Promise<boolean> {
+  deleteIfThere(key: string, steps: object): Promise<boolean> {
     return this.#order.run(key, 'deletion', async () => {
-      const isThere = await this.has(key).catch(() => true);
-      await this.#keyspace.delete(key, stepOptions);
+      const isThere = await this.has(key, steps).catch(() => true);
+      await this.#keyspace.delete(key, steps);
       return isThere;
     });
   }

@@ -8,10 +8,14 @@ import type { ScanEntry } from '../core/operations/scan.ts';
 export type Described = Pick<ScanEntry<unknown>, 'contentType' | 'version'>;
 
 /** Returns the content type and the version of the key's newest value, and leaves the value on the node. @throws KvError */
-export async function describeValue(keyspace: Keyspace, key: string): Promise<Described | undefined> {
+export async function describeValue(
+  keyspace: Keyspace,
+  key: string,
+  steps: object = stepOptions,
+): Promise<Described | undefined> {
   let described: Described | undefined;
   const options: HasOptions = {
-    ...stepOptions,
+    ...steps,
     [onFound]: ({ contentType, version }) => (described = { contentType, version: formatVersion(version) }),
   };
   if (!(await keyspace.has(key, options))) return undefined;

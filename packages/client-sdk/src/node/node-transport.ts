@@ -114,6 +114,10 @@ class NodeLink implements Link {
     if (atOnce) this.#outbox?.flush();
   }
 
+  atEndOfTurn(run: () => void): void {
+    setImmediate(run);
+  }
+
   close(): void {
     if (this.#closed) return;
     this.#closed = true;

@@ -28,6 +28,8 @@ export interface RequestOptions {
    * the request at once. Default: it waits for them until the deadline.
    */
   readonly canFailOver?: boolean | undefined;
+  /** True for one of many keys of a call. The messages of such requests that begin together reach each replica in one page. */
+  readonly isPaged?: boolean | undefined;
   /** The parent span, in the form of `Span.traceparent`. Default: the request is not traced. */
   readonly traceparent?: string | undefined;
   /** The client, from `BudgetShare.tenant`. Default: the request is queued at the disk with the member's own reads. */

@@ -1,6 +1,7 @@
 /** The read of one key, for each kind of keyspace. */
 import { countRead, countStoredRead } from '../base/count-requests.ts';
 import type { GetResult } from '../base/requests.ts';
+import { AgreedReads } from './eventual/agreed-reads.ts';
 import { OwnRead } from './eventual/own-read.ts';
 import { PlainRead } from './eventual/plain-read.ts';
 import type { CoordinatorDependencies } from './request/dependencies.ts';
@@ -10,9 +11,11 @@ import { SiblingRead } from './siblings/sibling-read.ts';
 import type { StrongCoordinator } from './strong/strong-coordinator.ts';
 
 export function plainReader(dependencies: CoordinatorDependencies): Reader<StoredReadResult> {
+  const agreed = new AgreedReads(dependencies);
   return {
     nowMs: () => dependencies.deadlineClock(),
     read(context, done) {
+      if (agreed.add(context, done)) return;
       const { nowMs } = context;
       const own = OwnRead.begin(dependencies, context);
       const result = own?.result(dependencies, context);

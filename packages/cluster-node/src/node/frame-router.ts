@@ -3,7 +3,7 @@
  * `MemberServer`.
  */
 import { type Message, type RelayedWrite, WireError } from '@kv/wire';
-import { decodeTraced, isReply, type TracedFrame } from '@kv/wire/internal';
+import { decodeTraced, framesIn, isReply, type TracedFrame } from '@kv/wire/internal';
 import { busy, refusal } from '../base/refusals.ts';
 import { expired, hasExpiredInSocket } from '../cluster/calls/expired-frames.ts';
 import { isSwamped } from '../cluster/calls/swamped.ts';
@@ -27,6 +27,16 @@ export function receiveFrame(parts: Parts, from: string, bytes: Uint8Array, hasL
     return;
   }
   hlc.merge(frame.header.stamp);
+  if (frame.message.type !== 'member-page') return receive(parts, from, frame, hasLeft);
+  for (const { header, message } of framesIn(frame)) receive(parts, from, { header, message, isPaged: true }, hasLeft);
+}
+
+interface ReceivedFrame extends TracedFrame {
+  /** True for a part of a page. Its reply may share a page too. */
+  readonly isPaged?: boolean;
+}
+
+function receive(parts: Parts, from: string, frame: ReceivedFrame, hasLeft: boolean): void {
   if (isReply(frame.message)) parts.responsiveness.replied(from, frame.header.deadlineMs);
   if (hasLeft) refuse(parts, from, frame, 'this node has left the cluster');
   else route(parts, from, frame);
@@ -49,7 +59,7 @@ function decline(parts: Parts, from: string, { header, message }: TracedFrame, r
   reply(parts, recipient, header.operationId, refusal('NOT_READY', reason));
 }
 
-function route(parts: Parts, from: string, frame: TracedFrame): void {
+function route(parts: Parts, from: string, frame: ReceivedFrame): void {
   const { follower, membership, peers, store } = parts;
   const { header, message } = frame;
   if (isFormer(store.current, from)) return dismiss(parts, from, frame);
@@ -140,7 +150,7 @@ function relay(parts: Parts, frame: TracedFrame, { coordinator, others, ...write
 }
 
 /** A request from an unknown epoch waits for that topology. If the topology does not arrive, the request is refused. */
-function serve(parts: Parts, from: string, { header, message, traceparent }: TracedFrame): void {
+function serve(parts: Parts, from: string, { header, message, traceparent, isPaged }: ReceivedFrame): void {
   const { clock, follower, server } = parts;
   const { keyspaceId, epoch, operationId, deadlineMs, tenant } = header;
   if (hasExpiredInSocket(parts, header)) return reply(parts, from, operationId, expiredRefusal);
@@ -148,18 +158,26 @@ function serve(parts: Parts, from: string, { header, message, traceparent }: Tra
   const deadline = deadlineMs === 0 ? Number.POSITIVE_INFINITY : clock.monotonicMs() + deadlineMs;
   const request = { from, keyspaceId, epoch, message, deadline, origin: { traceparent, tenant }, isRepair: false };
   const returnsValues = server.returnsValues(message);
-  const begin = (): void => server.serve(request, (answer) => reply(parts, from, operationId, answer, returnsValues));
+  const begin = (): void =>
+    server.serve(request, (answer) => reply(parts, from, operationId, answer, returnsValues, isPaged));
   if (keyspaceId === 0) begin();
   else follower.hold(epoch, begin, begin);
 }
 
-function reply(parts: Parts, to: string, operationId: number, answer: Message, returnsValues = false): void {
+function reply(
+  parts: Parts,
+  to: string,
+  operationId: number,
+  answer: Message,
+  returnsValues = false,
+  isPaged = false,
+): void {
   const { peers, counters } = parts;
   if (answer.type === 'error') counters.replicaRefusals += 1;
   // A message without an operation id expects no reply.
   if (operationId === 0) return;
   const isDropped = returnsValues && answer.type !== 'error' && peers.isFull(to);
-  peers.send(to, isDropped ? sendQueueFull : answer, { operationId });
+  peers.send(to, isDropped ? sendQueueFull : answer, { operationId, isPaged });
 }
 
 const expiredRefusal = refusal(expired.code, expired.message);

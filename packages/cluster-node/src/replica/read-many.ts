@@ -20,11 +20,11 @@ export function readManyHandler(parts: ReadManyParts): Handler<ReplicaReadMany> 
   return {
     requires: { ...atAnyMember, kinds: ['plain'], otherwise: 'WRONG_MODE' },
     returnsValues: true,
-    serve({ keys, want }, { keyspaceId, epoch = topology().epoch, deadlineMs }, reply) {
+    serve({ keys, want }, { keyspaceId, epoch = topology().epoch, deadlineMs, flow }, reply) {
       let bytes = 0;
       const readOne = (key: Uint8Array): MaybePromise<HeldKey | undefined> => {
         const partition = topology().partitionOf(key);
-        const recordKey = { partition, keyspaceId, key, epoch, deadlineMs, background: false, latest: true };
+        const recordKey = { partition, keyspaceId, key, epoch, deadlineMs, flow, background: false, latest: true };
         const isServed = (): boolean =>
           ownership.refusal(recordKey, epoch) === undefined && ownership.owns(recordKey) && !losses.covers(recordKey);
         const held = (read: ReplicaReadReply): HeldKey | undefined => {

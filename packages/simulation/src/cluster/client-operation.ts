@@ -35,6 +35,8 @@ export interface OperationIntent {
   /** For a call of the SDK: its own timeout, and the time after which its signal aborts. */
   readonly timeoutMs?: number;
   readonly abortAfterMs?: number;
+  /** True for one key of a call of the SDK on many keys, whose requests share pages. */
+  readonly isOneOfMany?: boolean;
 }
 
 /** A client's last read of a key in a keyspace with siblings. */

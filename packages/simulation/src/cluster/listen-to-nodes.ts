@@ -16,7 +16,7 @@ import {
   type RelayedWrite,
   versionOfMeta,
 } from '@kv/wire';
-import { copyBytes, deadlineOfMeta, isSiblingSetMeta, recordMetaIn, versionOfBytes } from '@kv/wire/internal';
+import { copyBytes, deadlineOfMeta, framesIn, isSiblingSetMeta, recordMetaIn, versionOfBytes } from '@kv/wire/internal';
 import type { AcceptorClaim } from '../checkers/acceptor-memory.ts';
 import type { StampedVersions } from '../checkers/clock-hears.ts';
 import type { ReplicaClaim } from '../checkers/replica-memory.ts';
@@ -62,7 +62,10 @@ export function listenToNodes(world: World, cluster: SimulatedCluster, listener:
   world.network.onSend((from, to, greeted) => {
     const type = greeted[endOfGreeting(greeted) + typeAt] ?? 0;
     if (type < firstTypeAboutKeys || (type >= scanTypes.first && type <= scanTypes.last)) return;
-    const frame = decodeFrame(frameIn(greeted));
+    for (const frame of framesIn(decodeFrame(frameIn(greeted)))) hear(from, to, frame);
+  });
+
+  function hear(from: string, to: string, frame: Frame): void {
     if (addresses.size < addressOf.size) for (const address of addressOf.values()) addresses.add(address);
     if (!addresses.has(from)) {
       claims.hear(from, to, frame, world.now);
@@ -75,7 +78,7 @@ export function listenToNodes(world: World, cluster: SimulatedCluster, listener:
     if (nodeAt.size < allNodes.size) for (const node of allNodes.values()) nodeAt.set(node.config.address, node);
     const message = topologies.expand(frame.message, nodeAt.get(from)?.node?.topology.state);
     listener.sent(from, to, { ...frame, message });
-  });
+  }
 }
 
 interface AskedKey {
@@ -283,6 +286,8 @@ function versionsIn(message: Message): Version[] {
       return acceptedIn(message.value);
     case 'register-query-reply':
       return message.accepted === undefined ? [] : [message.accepted.version];
+    case 'replica-read-many-reply':
+      return message.records.flatMap((each) => (each === undefined ? [] : versionOfMeta(each.meta)));
     case 'register-query-many-reply':
       return message.registers.flatMap((each) => (each?.record === undefined ? [] : versionOfMeta(each.record.meta)));
     case 'register-confirm-reply':

@@ -17,6 +17,7 @@ const prefixes = [
 ] as const;
 const headerBytes = 33;
 const errorType = 2;
+const memberPageType = 225;
 const isConsensus = (type: number): boolean => (type >= 50 && type <= 57) || (type >= 120 && type <= 128);
 
 export class NodeWork {
@@ -73,14 +74,20 @@ function costOfBytes({ length }: Uint8Array): number {
 }
 
 function typeOf(frame: Uint8Array): number {
+  return frame[offsetOfType(frame)] ?? 0;
+}
+
+function offsetOfType(frame: Uint8Array): number {
   let at = typeAt;
   for (const { marker, bytes } of prefixes) if (frame[at] === marker) at += bytes;
-  return frame[at] ?? 0;
+  return at;
 }
 
 function costOfWork(frame: Uint8Array): number {
   const type = typeOf(frame);
   // A frame without a body, such as a ping, only says that its sender is there.
   if (type === errorType || frame.length === headerBytes) return 0;
+  // The work for a key is the same in a page. The count of parts begins its body.
+  if (type === memberPageType) return costs.memberFrame * (frame[offsetOfType(frame) + headerBytes - typeAt + 3] ?? 0);
   return isConsensus(type) ? costs.consensusFrame : costs.memberFrame;
 }

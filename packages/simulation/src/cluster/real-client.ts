@@ -2,7 +2,15 @@
  * A client that runs any number of concurrent operations through the real SDK. It also checks that each call ends at
  * the latest when its timeout passes or its signal aborts, and that a fault explains each error.
  */
-import { type CallOptions, type createClientWith, type Keyspace, type KvClient, KvError } from '@kv/client-sdk/core';
+import {
+  type CallOptions,
+  type createClientWith,
+  type Keyspace,
+  type KvClient,
+  KvError,
+  type Receipt,
+} from '@kv/client-sdk/core';
+import { oneOfMany } from '@kv/client-sdk/internal';
 import { formatVersion, majority, parseVersion, sameVersion, type Version } from '@kv/quorum';
 import { textOf } from '../history/fingerprint.ts';
 import type { Violation } from '../history/history.ts';
@@ -113,10 +121,20 @@ export class RealClient {
     const { kind, level, quorum, sloppy, siblings } = intent;
     const { name, mode } = this.#keyspaceOf(intent);
     const keyspace = this.#kv.keyspace(name, { raw: true });
-    const options = { ...limits, sloppy, ...(level ? { level } : { [kind === 'get' ? 'r' : 'w']: quorum }) };
+    const many = intent.isOneOfMany === true && { [oneOfMany]: true };
+    const options = { ...limits, ...many, sloppy, ...(level ? { level } : { [kind === 'get' ? 'r' : 'w']: quorum }) };
     if (intent.adds === true) return increment(keyspace, intent, limits);
-    if (kind !== 'get') return write(keyspace, intent, options, mode === 'strong');
+    if (kind !== 'get')
+      return write(keyspace, intent, options, mode === 'strong', (receipt) => this.#checkQuorum(intent, receipt));
     return siblings ? readSiblings(keyspace, intent, options) : read(keyspace, intent, options, mode === 'strong');
+  }
+
+  /** While the number of replicas changes, a quorum becomes a majority of the present owners. */
+  #checkQuorum(intent: OperationIntent, { got, replicas }: Receipt): void {
+    const { quorum, level, siblings } = intent;
+    if (quorum === undefined || level !== undefined || siblings !== undefined) return;
+    const needed = Math.min(quorum, majority(replicas.filter(({ role }) => role === 'primary').length));
+    if (got < needed) this.#violated(intent, `was acknowledged by ${got} servers, and needed ${needed}`);
   }
 
   #failure(intent: OperationIntent, error: unknown): OperationResult {
@@ -182,6 +200,7 @@ async function write(
   { key, value, ttlMs, condition, siblings }: OperationIntent,
   given: CallOptions,
   isStrong: boolean,
+  acknowledged: (receipt: Receipt) => void,
 ): Promise<OperationResult> {
   const options = {
     ...given,
@@ -192,6 +211,7 @@ async function write(
   const written = await (value === undefined
     ? keyspace.delete(key, options)
     : keyspace.set(key, value, { ...options, ttlMs }));
+  acknowledged(written.receipt);
   const version = parseVersion(written.version);
   return {
     outcome: written.outcome,

@@ -52,6 +52,7 @@ export function sdkPorts(
         greeting = encodeGreeting(decodeFrame(frame).message as Hello);
         afterGreeting(servingNode()?.machine.incarnation, () => timers.set(1 + roundTripTo(address), answerHello));
       },
+      atEndOfTurn: (run) => void timers.set(0, run),
       close: () => world.network.detach(endpoint),
     };
   };

@@ -2,6 +2,7 @@
 import type { ClientPorts, Link, LinkHandlers } from '@kv/client-sdk/core';
 import type { Version } from '@kv/quorum';
 import { decodeFrame, type Message } from '@kv/wire';
+import { framesIn } from '@kv/wire/internal';
 import { fingerprint, textOf } from '../history/fingerprint.ts';
 import type { OperationIntent } from './client-operation.ts';
 
@@ -33,7 +34,7 @@ export class SdkTap {
       };
       const link = ports.transport.open(address, { ...handlers, received });
       const send = (frame: Uint8Array): void => {
-        this.#sent(decodeFrame(frame).message);
+        for (const { message } of framesIn(decodeFrame(frame))) this.#sent(message);
         link.send(frame);
       };
       return { ...link, send };

@@ -18,6 +18,7 @@ import type { HintStore, Losses } from '@kv/cluster-node/internal';
 import { openManifestImage } from '@kv/lsm-storage';
 import type { Codec, FileSystem, KeyedEntry, Manifest, RunPage, StorageEngine } from '@kv/lsm-storage/core';
 import { decodeFrame, encodeAcceptorKey, encodeDataKey, type TopologyState } from '@kv/wire';
+import { framesIn } from '@kv/wire/internal';
 import { bucketOf } from '../history/range-names.ts';
 import { type CrashLosses, type CrashOutcome, processCrash } from '../world/disk/crash.ts';
 import type { Incarnation } from '../world/kernel/incarnation.ts';
@@ -341,7 +342,7 @@ export class SimulatedNode {
    */
   #comesFirst(client: string, frame: Uint8Array): boolean {
     const requests = this.#requests.getOrInsertComputed(client, () => new Set());
-    const { operationId } = decodeFrame(frame).header;
+    const operationId = framesIn(decodeFrame(frame))[0]?.header.operationId ?? 0;
     const isNew = !requests.has(operationId);
     requests.add(operationId);
     return isNew;

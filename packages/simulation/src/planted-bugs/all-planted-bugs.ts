@@ -9,6 +9,7 @@ import * as growth from './growth-bugs.ts';
 import * as healing from './healing-bugs.ts';
 import * as hedging from './hedging-bugs.ts';
 import * as links from './link-bugs.ts';
+import * as manyKeys from './many-keys-bugs.ts';
 import * as membership from './membership-bugs.ts';
 import * as mixed from './mixed-bugs.ts';
 import * as oneWrite from './one-write-bugs.ts';
@@ -34,6 +35,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   ...Object.values(storage),
   ...Object.values(sdk),
   ...showing('eventual', eventual),
+  ...showing('eventual', manyKeys),
   ...showing('eventual', slowReads),
   ...showing('watch', watch),
   ...showing('strong-watch', strongWatch),

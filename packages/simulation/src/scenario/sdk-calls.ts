@@ -1,5 +1,9 @@
-/** Turns a planned operation into calls of the SDK: with timeouts, signals, bursts of writes that are not awaited, and crowds of gets. */
+/**
+ * Turns a planned operation into calls of the SDK: with timeouts, signals, bursts of writes that are not awaited, crowds of gets,
+ * and calls on many keys.
+ */
 import type { OperationTarget, PlannedIntent } from '../keyspaces/keyspace-kind.ts';
+import { keysOf } from '../options/keyspace-options.ts';
 import type { SeededRandom } from '../world/kernel/seeded-random.ts';
 import type { WorkloadOptions } from './options.ts';
 import { kindOf } from './scenarios.ts';
@@ -18,6 +22,9 @@ const burstLengths = [1, 1, 2, 2, 3, 5, 12];
 /** The share of writes whose key gets many concurrent gets, and the sizes of those waves. Three or more gets share reads. */
 const crowdShare = 0.1;
 const crowdWaves = [3, 1, 4, 1, 3];
+/** The share of operations that become a call on many keys, and the most keys of such a call. */
+const manyKeysShare = 0.15;
+const maxKeysOfCall = 8;
 const timeoutShare = 0.15;
 const signalShare = 0.1;
 
@@ -28,6 +35,8 @@ export function planCalls(
   target: OperationTarget,
   { timeoutMs }: Pick<WorkloadOptions, 'timeoutMs'>,
 ): PlannedCall[] {
+  const many = random.fork('many-keys');
+  if (many.chance(manyKeysShare)) return planManyKeys(many, first, target, timeoutMs);
   const calls = [{ id: target.id, afterMs: 0, intent: asCall(random, first, timeoutMs) }];
   const length = first.kind !== 'get' && random.chance(burstShare) ? random.pick(burstLengths) : 0;
   const gapMs = random.chance(0.5) ? 0 : random.logBetween(0.5, 200);
@@ -41,6 +50,27 @@ export function planCalls(
   }
   const crowd = random.fork('crowd');
   return first.kind !== 'get' && crowd.chance(crowdShare) ? [...calls, ...planCrowd(crowd, target, timeoutMs)] : calls;
+}
+
+/**
+ * Plans a call such as `getMany`, `setMany` or `batch`. Like `bulkLoad`, it makes one marked call for each key, so that the history has the
+ * end of each. Some keys have their own timeout or signal, as in a batch.
+ */
+function planManyKeys(
+  random: SeededRandom,
+  first: PlannedIntent,
+  target: OperationTarget,
+  timeoutMs: number,
+): PlannedCall[] {
+  const others = random.shuffled(keysOf(target.keyspace).filter((key) => key !== target.key));
+  const keyspace = random.chance(0.25)
+    ? target.keyspace
+    : { ...target.keyspace, readShare: Number(first.kind === 'get') };
+  return [target.key, ...others.slice(0, random.integer(1, maxKeysOfCall - 1))].map((key, number) => {
+    const id = number === 0 ? target.id : `${target.id}&${number}`;
+    const intent = number === 0 ? first : kindOf(keyspace).plan(random, { ...target, keyspace, key, id });
+    return { id, afterMs: 0, intent: { ...asCall(random, intent, timeoutMs), isOneOfMany: true } };
+  });
 }
 
 /** The gets have the same level, because only such gets share a read. */

@@ -90,6 +90,20 @@ export class ByteReader {
     return new Uint8Array(this.#bytes.buffer, this.#bytes.byteOffset + at, length);
   }
 
+  /** Reads a value that fills the next `length` bytes. `read` sees their end as the end of the input. */
+  within<T>(read: (reader: ByteReader) => T, length: number): T {
+    const end = this.#end;
+    if (this.#at + length > end) throw this.#tooShort(length);
+    this.#end = this.#at + length;
+    try {
+      const value = read(this);
+      if (this.remaining > 0) throw malformed(`expected the end, got ${this.remaining} more bytes`);
+      return value;
+    } finally {
+      this.#end = end;
+    }
+  }
+
   skip(length: number): void {
     this.#advance(length);
   }

@@ -63,6 +63,13 @@ export class ByteWriter {
     this.#view.setUint32(0, value);
   }
 
+  /** Writes a value after its length, which has 32 bits. */
+  withLength<T>(write: (writer: ByteWriter, value: T) => void, value: T): void {
+    const at = this.#advance(4);
+    write(this, value);
+    this.#view.setUint32(at, this.#at - at - 4);
+  }
+
   u8(value: number): void {
     if ((value & 0xff) !== value) throw outOfRange(value, 2 ** 8);
     const at = this.#advance(1);

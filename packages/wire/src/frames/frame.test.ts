@@ -445,6 +445,19 @@ describe('the encoding never changes', () => {
       },
       '0002 0001 07 00000001 0001 07 0001 09 00000001 08',
     ],
+    [
+      { type: 'page', parts: [{ operationId: 1, deadlineMs: 2, message: { type: 'delete', key: Uint8Array.of(7) } }] },
+      '00000001 00000001 00000002 00 21 00000006 0001 07 00 00 00',
+    ],
+    [
+      {
+        type: 'member-page',
+        parts: [
+          { operationId: 1, deadlineMs: 2, refuseAfterMs: 3, message: { type: 'replica-read-reply', found: 'absent' } },
+        ],
+      },
+      '00000001 00000001 00000002 01 0003 17 00000001 00',
+    ],
     [{ type: 'activity-request', samples: true }, '01'],
     [{ type: 'history-request', span: '1h' }, '02'],
     [{ type: 'erasure-wanted', id: 1, requestId: 2 }, '000000000001 000000000002'],

@@ -151,5 +151,7 @@ it('the codes of the message types never change', async () => {
     'attempt-reply': 128,
     'restore-page': 130,
     'replica-page': 131,
+    page: 224,
+    'member-page': 225,
   });
 });

@@ -9,6 +9,7 @@ import { type JournalMessage, journalMessages } from './prefix-watch.ts';
 import { type GossipMessage, gossipMessages } from './gossip.ts';
 import { type HealingMessage, healingMessages } from './healing.ts';
 import { type HealthMessage, healthMessages } from './health.ts';
+import { type MemberPage, memberPageMessages } from './member-page.ts';
 import { type PurgeMessage, purgeMessages } from './purge.ts';
 import { type RebalanceMessage, rebalanceMessages } from './rebalance.ts';
 import { type RedisAddress, redisAddressMessages } from './redis-address.ts';
@@ -33,6 +34,7 @@ export type MemberMessage =
   | HealthMessage
   | JournalMessage
   | KeptJournalMessage
+  | MemberPage
   | PageMessage
   | PurgeMessage
   | RebalanceMessage
@@ -57,6 +59,7 @@ export const memberMessages: MessageLayouts<MemberMessage> = {
   ...healthMessages,
   ...journalMessages,
   ...keptJournalMessages,
+  ...memberPageMessages,
   ...pageMessages,
   ...purgeMessages,
   ...rebalanceMessages,

@@ -6,6 +6,7 @@ import { longBytes } from '../layout/byte-strings.ts';
 import { list, type MessageLayouts, optional, struct } from '../layout/composites.ts';
 import { type Content, content, key, meta, version } from '../layout/fields.ts';
 import { u16, u48 } from '../layout/scalars.ts';
+import { clientPageMessages, type Page } from './page.ts';
 
 export const maxPageRecords = 256;
 /** The most uncompressed bytes of all values in a page, unless it has only one value. A node decompresses them in one step. */
@@ -32,7 +33,7 @@ export interface ReplicaPageRecord {
   readonly value: Uint8Array;
 }
 
-/** A coordinator sends this page to an owner. It is answered by `replica-write-reply`, once all records are durable. */
+/** A coordinator of 0.12.0 sends this page to an owner. It is answered by `replica-write-reply`, once all records are durable. */
 export interface ReplicaPage {
   readonly type: 'replica-page';
   readonly partition: number;
@@ -42,12 +43,14 @@ export interface ReplicaPage {
   readonly records: readonly ReplicaPageRecord[];
 }
 
-export type PageMessage = RestorePage | ReplicaPage;
+export type PageMessage = Page | RestorePage | ReplicaPage;
 
 const pageRecord = struct<PageRecord>({ key, deadline: optional(u48), ...content });
 const replicaRecord = struct<ReplicaPageRecord>({ key, meta, value: longBytes });
 
+/** The client's bundle for Node has these messages, and its bundle for browsers does not. */
 export const pageMessages: MessageLayouts<PageMessage> = {
+  ...clientPageMessages,
   'restore-page': [130, { version, records: list(pageRecord, maxPageRecords) }],
   'replica-page': [131, { partition: u16, key, records: list(replicaRecord, maxPageRecords) }],
 };

@@ -22,7 +22,7 @@ import { erasureMessages } from './erasure-arbitraries.test.ts';
 import { changeMessages } from './change-arbitraries.test.ts';
 import { centreMessages } from './centre-arbitraries.test.ts';
 import { healingMessages } from './healing-arbitraries.test.ts';
-import { pageMessages } from './page-arbitraries.test.ts';
+import { pageMessages, pageOf } from './page-arbitraries.test.ts';
 import { roomMessages } from './room-arbitraries.test.ts';
 import { atomicMessages, atomicState } from './atomic-arbitraries.test.ts';
 import {
@@ -282,8 +282,11 @@ const contentFields = { contentType: printable, codec: u8, rawLength: u32, value
 const content = record(contentFields);
 const foundSibling = record({ version, ...contentFields });
 
-/** One arbitrary for each type of message. The compiler reports a missing type. */
-export const messages: { readonly [Type in MessageType]: Arbitrary<Extract<Message, { type: Type }>> } = {
+type ArbitrariesOf<Types extends MessageType> = {
+  readonly [Type in Types]: Arbitrary<Extract<Message, { type: Type }>>;
+};
+
+const singles: ArbitrariesOf<Exclude<MessageType, 'page' | 'member-page'>> = {
   ...activityMessages,
   ...atomicMessages,
   ...erasureMessages,
@@ -583,6 +586,16 @@ export const messages: { readonly [Type in MessageType]: Arbitrary<Extract<Messa
       retry: fc.boolean(),
     },
   ).map((put) => ('retry' in put ? { expiry: {}, ...put } : put)),
+};
+
+/** One arbitrary for each type of message. The compiler reports a missing type. */
+export const messages: ArbitrariesOf<MessageType> = {
+  ...singles,
+  page: pageOf('page', fc.oneof(singles.get, singles['get-siblings'], singles.put, singles.delete)),
+  'member-page': pageOf(
+    'member-page',
+    fc.oneof(singles['replica-write'], singles['replica-read-reply'], singles['register-query'], singles.error),
+  ),
 };
 
 export const message: Arbitrary<Message> = fc.oneof(...(Object.values(messages) as Arbitrary<Message>[]));

@@ -1,8 +1,13 @@
-/** The pages of a restore, as fast-check arbitraries. */
+/** The pages of many keys and of a restore, as fast-check arbitraries. */
 import * as fc from 'fast-check';
 import { key, meta, printable, record, u16, u32, u48, u8, value, version } from './field-arbitraries.test.ts';
 
 const pageRecord = record({ key, contentType: printable, codec: u8, rawLength: u32, value }, { deadline: u48 });
+
+export function pageOf<Type extends string, Carried>(type: Type, message: fc.Arbitrary<Carried>) {
+  const part = record({ operationId: u32, deadlineMs: u32, message }, { refuseAfterMs: u16 });
+  return record({ type: fc.constant(type), parts: fc.array(part, { minLength: 1, maxLength: 3 }) });
+}
 
 export const pageMessages = {
   'restore-page': record({

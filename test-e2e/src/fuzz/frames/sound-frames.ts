@@ -76,6 +76,7 @@ function messagesFor(topology: TopologyState): Message[] {
     { type: 'get-siblings', key, deadlines: true },
     { type: 'put-sibling', key, version, content },
     { type: 'restore-page', version, records: [{ key, ...content }] },
+    { type: 'page', parts: [{ operationId: 1, deadlineMs: 0, message: { type: 'put', key, ...content } }] },
     { type: 'topology-request' },
     { type: 'change-keyspace', id: changeIdAt(1, '0'.repeat(19)), change: { kind: 'drop', name: 'none' } },
     { type: 'topology-adopt', topology: other },

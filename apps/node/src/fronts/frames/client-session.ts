@@ -5,7 +5,7 @@
  */
 import type { ClientBudget, ClusterNode, Reply } from '@kv/cluster-node';
 import { encodeFrame } from '@kv/wire';
-import { answerHeader, decodeTraced } from '@kv/wire/internal';
+import { answerHeader, decodeTraced, framesIn } from '@kv/wire/internal';
 import type { Connection } from '../../network/connection.ts';
 
 /** The limit for one client's requests in progress. A higher value lets one client take more of the node. */
@@ -57,8 +57,8 @@ export class ClientSession {
   #serve(frame: Uint8Array): void {
     this.#requests += 1;
     if (this.#requests === 1) this.#use.begin();
-    const reply: Reply = (answer, left) => {
-      this.#requests -= 1;
+    const reply: Reply = (answer, left, hasMore = false) => {
+      if (!hasMore) this.#requests -= 1;
       if (this.#requests === 0) this.#use.end();
       this.#connection.send(answer, left);
       this.#balance();
@@ -68,12 +68,13 @@ export class ClientSession {
 
   /** Answers NOT_READY, so that the client tries another node without waiting for this connection to end. */
   #refuse(frame: Uint8Array): void {
-    const { header } = decodeTraced(frame);
-    // Echo the client's own stamp, so that the answer does not advance its clock.
-    const answered = { ...header, ...answerHeader(header.stamp, undefined) };
-    this.#connection.send(
-      encodeFrame(answered, { type: 'error', code: 'NOT_READY', message: 'this node is stopping' }),
-    );
+    for (const { header } of framesIn(decodeTraced(frame))) {
+      // Echo the client's own stamp, so that the answer does not advance its clock.
+      const answered = { ...header, ...answerHeader(header.stamp, undefined) };
+      this.#connection.send(
+        encodeFrame(answered, { type: 'error', code: 'NOT_READY', message: 'this node is stopping' }),
+      );
+    }
   }
 
   #balance(): void {

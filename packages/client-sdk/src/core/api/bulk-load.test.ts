@@ -2,8 +2,8 @@ import { Readable } from 'node:stream';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { refuse, writeReply } from '../../testing/fake-answers.ts';
 import { FakeCluster } from '../../testing/fake-cluster.ts';
-import { concurrency } from '../operations/batch.ts';
 import { bulkLoad } from './bulk-load.ts';
+import { maxPagedWrites } from './call-steps.ts';
 import type { Keyspace } from './keyspace.ts';
 
 let cluster: FakeCluster;
@@ -40,8 +40,8 @@ it.each([
     mostAhead = Math.max(mostAhead, read - answered++);
     return writeReply(cluster, 'applied')(message, node);
   });
-  expect(await cluster.settle(bulkLoad(values, source(300)))).toBe(300);
-  expect([puts().length, mostAhead]).toEqual([300, concurrency]);
+  expect(await cluster.settle(bulkLoad(values, source(1000)))).toBe(1000);
+  expect([puts().length, mostAhead]).toEqual([1000, maxPagedWrites]);
 });
 
 it('bulkLoad copies each pair when the generator yields it, and applies the options', async () => {

@@ -1,5 +1,5 @@
 /** Loads any number of pairs. It is a function and not a method, so that a bundler can leave it out. */
-import { checkedPair, concurrency, type Many } from '../operations/batch.ts';
+import { checkedPair, type Many } from '../operations/batch.ts';
 import { untilAborted, withWriteError } from '../operations/write-source.ts';
 import { abortError } from '../routing/call-context.ts';
 import { onAbort } from '../routing/signals.ts';
@@ -7,7 +7,7 @@ import { asKvError, KvError, type Outcome } from '../values/errors.ts';
 import { type Key, keyText, ownKey } from '../values/key.ts';
 import { wrongType } from '../values/option-names.ts';
 import type { SetOptions } from '../values/options.ts';
-import { asOneCall, asStep } from './call-steps.ts';
+import { asOneCall, asStep, isStreamFull } from './call-steps.ts';
 import type { Keyspace } from './keyspace.ts';
 
 interface Failure {
@@ -88,7 +88,7 @@ async function load<Value, Input>(
     for await (const entry of source) {
       const [key, value] = checkedPair(entry);
       void write(ownKey(key), value, options);
-      if (inFlight === concurrency) await nextEnd();
+      while (isStreamFull(keyspace, inFlight)) await nextEnd();
       if (failures.length > 0) break;
     }
     wasStopped = source !== entries && stop.signal.aborted;

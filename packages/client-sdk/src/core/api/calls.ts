@@ -37,6 +37,8 @@ export interface ClusterView {
   ): KeyspaceCall;
   /** If the send queue is too long for a new call, returns a promise that resolves when the call must fail. */
   refusalFor(kind: 'read' | 'write', options: CallTime, keyspace: string, key?: Key): Promise<void> | undefined;
+  /** See {@link Steps.hasSpareRoom}. */
+  hasSpareRoom?(keyspace: string): boolean;
   /** Queues a write behind the earlier writes to its keys. If no ticket is returned, the write is sent at once. */
   ticketFor(keyspace: string, keys: readonly Uint8Array[]): Ticket | undefined;
   watchesIn(keyspace: string): KeyWatches;
@@ -104,6 +106,10 @@ export class PreparedCalls implements Steps {
 
   asOneCall<Result>(run: () => Promise<Result>): Promise<Result> {
     return this.#cluster.calls.asOneCall(run);
+  }
+
+  hasSpareRoom(): boolean {
+    return this.#cluster.hasSpareRoom?.(this.#keyspace) === true;
   }
 
   /** For `@kv/collections`, whose keyspace nobody else calls: while `run` lasts, every call of this keyspace counts as a step. */

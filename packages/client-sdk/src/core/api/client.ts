@@ -9,6 +9,7 @@ import type { Observer } from '../telemetry/observer.ts';
 import { Compression } from '../transport/compression.ts';
 import type { ClientPorts } from '../transport/ports.ts';
 import { type ConnectTarget, parseTarget } from '../transport/target.ts';
+import { RequestPages } from '../transport/request-pages.ts';
 import { isWebSocketUrl } from '../transport/web-socket-url.ts';
 import { isPlain } from '../values/json-flaw.ts';
 import type { Key } from '../values/key.ts';
@@ -158,5 +159,11 @@ export function clusterAt(ports: ClientPorts, given: ConnectTarget, replaced?: R
   const { decompress } = ports;
   const compression =
     decompress && target.compression !== false ? new Compression(decompress, target.compression === true) : undefined;
-  return new Cluster(ports, target, { ...placing, quick: quickReplicas, compression, ...replaced });
+  return new Cluster(ports, target, {
+    ...placing,
+    quick: quickReplicas,
+    compression,
+    Pages: RequestPages,
+    ...replaced,
+  });
 }

@@ -47,6 +47,7 @@ import { helloOf } from '../transport/client-hello.ts';
 import type { Compression } from '../transport/compression.ts';
 import { Peers } from '../transport/peers.ts';
 import type { ClientPorts, Transport } from '../transport/ports.ts';
+import type { RequestPages } from '../transport/request-pages.ts';
 import { type NodeClock, OtherCluster } from '../transport/session.ts';
 import { defaultTimeoutMs, isPrivate, type Target } from '../transport/target.ts';
 import { conditionIn } from '../values/conditions.ts';
@@ -65,6 +66,7 @@ interface BuildParts extends ReplacedParts {
   readonly compression?: Compression | undefined;
   readonly Home?: typeof Home;
   readonly Shares?: typeof NodeShares;
+  readonly Pages?: typeof RequestPages;
 }
 
 /** The simulator replaces these classes to plant bugs. */
@@ -197,6 +199,7 @@ export class Cluster implements ClusterView {
         return { ...this.#hello, clusterId: this.#topology?.clusterId ?? anyClusterId, authentication, codecs };
       },
       Speed: quick?.Speed,
+      Pages: parts.Pages,
       checkHello: (theirs, address) => this.#checkHello(theirs, address),
       heard: ({ address }, header, clock) => this.#heard(address, header, clock),
       lost: () => (this.#isStale = true),
@@ -278,6 +281,12 @@ export class Cluster implements ClusterView {
 
   refusalFor(kind: 'read' | 'write', options: CallTime, keyspace: string, key?: Key): Promise<void> | undefined {
     return this.#queue.refusalFor(kind, options, keyspace, key);
+  }
+
+  hasSpareRoom(keyspace: string): boolean {
+    if (this.#topology?.idOf(keyspace) === undefined) return false;
+    const { mode, conflict } = this.#topology.keyspace(keyspace);
+    return mode === 'eventual' && conflict === 'last-write-wins' && this.#queue.hasSpareRoom;
   }
 
   ticketFor(keyspace: string, keys: readonly Uint8Array[]): Ticket | undefined {

@@ -1,11 +1,10 @@
 /** Deletes the keys that a scan finds. These are functions and not methods, so that a bundler can leave them out. */
-import { concurrency } from '../operations/batch.ts';
 import type { ScanEntry } from '../operations/scan.ts';
 import { asKvError, KvError } from '../values/errors.ts';
 import { encodePrefix, type Key, keyText, ownKey } from '../values/key.ts';
 import { wrongType } from '../values/option-names.ts';
-import type { ReadOptions, WriteOptions } from '../values/options.ts';
-import { asOneCall, asStep } from './call-steps.ts';
+import { oneOfMany, type ReadOptions, type WriteOptions } from '../values/options.ts';
+import { asOneCall, asStep, isStreamFull } from './call-steps.ts';
 import { checkSparesIndexes } from './indexed-collections.ts';
 import { type Keyspace, withoutSchema } from './keyspace.ts';
 
@@ -42,6 +41,7 @@ export async function deletePrefix<Value, Input>(
 
 interface Deleting {
   readonly options?: WriteOptions;
+  /** Default: as many as `bulkLoad` has. */
   readonly maxInFlight?: number;
   /** Called after each deletion with the number of keys deleted so far. */
   readonly onDeleted?: (count: number) => void;
@@ -55,7 +55,7 @@ interface Deleting {
 export async function deleteScanned(
   keyspace: { delete(key: Key, options: WriteOptions): Promise<unknown> },
   entries: AsyncIterable<Pick<ScanEntry<unknown>, 'key' | 'context'>>,
-  { options, maxInFlight = concurrency, onDeleted }: Deleting = {},
+  { options, maxInFlight, onDeleted }: Deleting = {},
 ): Promise<number> {
   const failures: { readonly key: Key; readonly error: KvError }[] = [];
   let [deleted, inFlight] = [0, 0];
@@ -64,7 +64,7 @@ export async function deleteScanned(
   const deleteOne = async (key: Key, context: string | undefined): Promise<void> => {
     inFlight += 1;
     try {
-      await keyspace.delete(key, { ...options, context });
+      await keyspace.delete(key, { ...options, context, [oneOfMany]: true });
       deleted += 1;
       onDeleted?.(deleted);
     } catch (error) {
@@ -77,7 +77,7 @@ export async function deleteScanned(
     for await (const { key, context } of entries) {
       if (failures.length > 0) break;
       void deleteOne(key, context);
-      if (inFlight === maxInFlight) await nextEnd();
+      while (maxInFlight === undefined ? isStreamFull(keyspace, inFlight) : inFlight === maxInFlight) await nextEnd();
     }
   } catch (error) {
     while (inFlight > 0) await nextEnd();

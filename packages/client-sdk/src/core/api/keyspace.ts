@@ -40,14 +40,14 @@ import { withoutDate } from '../values/expiry.ts';
 import { encodeKey, type Key, ownKey } from '../values/key.ts';
 import { KeyspaceValues, type MaybePromise, type StoredValue, type Updated } from '../values/keyspace-values.ts';
 import { checkFunction, checkOptions, optionNames, refuseBuiltIn } from '../values/option-names.ts';
-import type { DeleteOptions, ReadOptions, SetOptions } from '../values/options.ts';
+import { type DeleteOptions, oneOfMany, type ReadOptions, type SetOptions } from '../values/options.ts';
 import type { WriteResult } from '../values/receipt.ts';
 import type { Remove } from '../values/remove.ts';
 import type { SiblingsEntry } from '../values/siblings.ts';
 import type { EncodedValue } from '../values/value.ts';
 import { AtomicChange } from './atomic-change.ts';
 import { getAtomically, type GetManyOptions } from './atomic-read.ts';
-import { asStep, stepsOfKeyspace } from './call-steps.ts';
+import { asOneOfMany, asStep, stepsOfKeyspace } from './call-steps.ts';
 import { type ClusterView, PreparedCalls, viewForLocks } from './calls.ts';
 import type { KeyspaceOptions, UpdateOptions } from './keyspace-options.ts';
 
@@ -225,9 +225,10 @@ export class Keyspace<Value = unknown, Input = Value, ListedKey extends Key = Ke
   ): Promise<Outcome<Entry<Value>>[] | (Value | undefined)[]> {
     refuseBuiltIn(given);
     const { values = false, atomic = false, ...options } = given ?? {};
+    const ofEach = asOneOfMany(options);
     const outcomes = await (atomic
       ? getAtomically(this.#calls, this.#reader, keys, options)
-      : settleAll(keys, (key) => this.#toGet(key, options)));
+      : settleAll(keys, (key) => this.#toGet(key, ofEach)));
     return values ? resultsOf(outcomes, keys, false).map(valueIn) : outcomes;
   }
 
@@ -350,9 +351,9 @@ export class Keyspace<Value = unknown, Input = Value, ListedKey extends Key = Ke
     options: SetOptions,
     copy: (item: Item, options: SetOptions) => CopiedWrite,
   ): Promise<WriteResult[]> {
-    if (!isAsync(items)) return writeAll(items, (item) => copy(item, options));
-    const ofSteps = asStep(options);
-    return this.#calls.asOneCall(() => writeAll(items, (item) => copy(item, ofSteps)));
+    const ofEach = isAsync(items) ? asStep(options) : asOneOfMany(options);
+    const write = (): Promise<WriteResult[]> => writeAll(items, (item) => copy(item, ofEach));
+    return isAsync(items) ? this.#calls.asOneCall(write) : write();
   }
 
   #locks(): Locks {
@@ -406,7 +407,7 @@ export class Keyspace<Value = unknown, Input = Value, ListedKey extends Key = Ke
   #toRun(operation: BatchOperation<Input>, shared: BatchOptions): () => Promise<BatchResult<Value>> {
     const { type, key, ...rest } = checkedOperation(operation);
     const { value, ...own } = { value: undefined, ...rest };
-    const options = { ...shared, ...own };
+    const options = { ...shared, ...own, [oneOfMany]: true };
     if (type === 'get') {
       const get = this.#toGet(key, options);
       return async () => ({ type, entry: await get() });

@@ -1,7 +1,6 @@
 /**
- * Runs many operations at once, each with its own outcome. The protocol has no batch message, because a coordinator
- * would have to forward most of a batch. Each operation goes straight to a replica of its key, and is stamped, retried
- * and answered on its own. The frames of one turn of the event loop share one write to the socket.
+ * Runs many operations at once, each with its own outcome. Each operation goes straight to a replica of its key, and is stamped,
+ * retried and answered on its own. Those that go to one node in one turn of the event loop share a page (transport/request-pages.ts).
  */
 import { type KeyedOperation, runInKeyOrder } from '@kv/wire/internal';
 import { asKvError, atCaller, KvError, type Outcome } from '../values/errors.ts';

@@ -3,7 +3,7 @@ import { waitShare } from '@kv/wire/internal';
 import type { Trail } from '../telemetry/call-trail.ts';
 import type { ClientPorts } from '../transport/ports.ts';
 import { KvError } from '../values/errors.ts';
-import { type CallTime, checkTimeout } from '../values/options.ts';
+import { type CallTime, checkTimeout, oneOfMany } from '../values/options.ts';
 import { onAbort } from './signals.ts';
 
 /** The longest time that a call waits for busy nodes. A higher value survives longer overloads, but reports them later. */
@@ -20,6 +20,8 @@ export class CallContext {
   readonly hasOwnTimeout: boolean;
   /** The trace context that is sent to nodes, so that they continue the trace. Undefined if the call is not traced. */
   readonly traceparent: string | undefined;
+  /** True if the call is one of many, so that its requests may share pages with those of the others. */
+  readonly isPaged: boolean;
   /** Undefined if no report describes the requests. */
   trail: Trail | undefined;
   #deadline: number;
@@ -29,7 +31,9 @@ export class CallContext {
   /** The moment up to which waiting time has been credited to the deadline. */
   #knownTo: number;
 
-  constructor(now: number, { timeoutMs, signal }: CallTime, defaultMs: number, traceparent?: string) {
+  constructor(now: number, time: CallTime, defaultMs: number, traceparent?: string) {
+    const { timeoutMs, signal } = time;
+    this.isPaged = oneOfMany in time;
     this.timeoutMs = timeoutMs ?? defaultMs;
     this.signal = signal;
     this.hasOwnTimeout = timeoutMs !== undefined;

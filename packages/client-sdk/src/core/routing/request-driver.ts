@@ -265,9 +265,9 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates, Requ
 
   header(operationId: number): RequestHeader {
     const { keyspaceId, epoch } = this.request.to;
-    const { traceparent } = this.call;
+    const { traceparent, isPaged } = this.call;
     const deadlineMs = this.#deadlineForNode();
-    return { operationId, epoch, keyspaceId, deadlineMs, stamp: this.#dependencies.clock.latest, traceparent };
+    return { operationId, epoch, keyspaceId, deadlineMs, stamp: this.#dependencies.clock.latest, traceparent, isPaged };
   }
 
   unsendable(cause: unknown, { session }: PendingRequest): void {

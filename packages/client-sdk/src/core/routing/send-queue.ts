@@ -100,6 +100,11 @@ export class SendQueue {
     this.#refusals = new RefusalTimer(ports.timers);
   }
 
+  /** True if a further write would be sent at once, and the requests in flight are so small that more of them would fill pages. */
+  get hasSpareRoom(): boolean {
+    return this.#hasRoom('write') && this.#bytesInFlight < maxBytesInFlight / 4;
+  }
+
   /** True if any node has lately refused a request as busy. */
   isOverloaded(now: number): boolean {
     return now - this.busyAt < overloadedForMs;

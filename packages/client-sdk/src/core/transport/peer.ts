@@ -21,7 +21,7 @@ export type PeerState = 'new' | 'up' | 'down' | 'unreached';
  */
 export type PeerCondition = 'ready' | 'busy' | 'behind' | 'failed';
 
-export interface PeerHandlers extends Pick<SessionHandlers, 'Speed'> {
+export interface PeerHandlers extends Pick<SessionHandlers, 'Speed' | 'Pages'> {
   /** Called when a frame has arrived in this session. */
   heard(session: Session, ...frame: Parameters<SessionHandlers['heard']>): void;
   /** Throws when the node at this address is not a member of the cluster. */
@@ -200,6 +200,7 @@ export class Peer {
     const handlers: SessionHandlers = {
       hello: () => this.#handlers.hello(address),
       Speed: this.#handlers.Speed,
+      Pages: this.#handlers.Pages,
       checkHello: (theirs) => {
         this.#handlers.checkHello(theirs, address);
         this.#greeted(session);

@@ -54,6 +54,8 @@ export interface Link {
    * @param atOnce if true, the frame is written now, and not with the other frames at the end of this turn of the event loop
    */
   send(frame: Uint8Array, atOnce?: boolean): void;
+  /** Calls `run` at the end of this turn of the event loop. Without it, calls on many keys send one frame for each key. */
+  atEndOfTurn?(run: () => void): void;
   close(): void;
 }
 

@@ -18,6 +18,7 @@ import { clockIn, oldestRelease, releaseOf } from '@kv/wire/internal';
 import { messageOf } from '../values/errors.ts';
 import { forRelease } from './newer-options.ts';
 import type { ClientPorts, Clock, Link, Timer } from './ports.ts';
+import type { RequestPages } from './request-pages.ts';
 import { isWebSocketUrl } from './web-socket-url.ts';
 
 /**
@@ -44,6 +45,8 @@ export interface SessionHandlers {
   hello(): Hello;
   /** Undefined if the client does not choose among replicas. */
   readonly Speed?: typeof ReplicaSpeed | undefined;
+  /** Undefined if the client sends no pages. */
+  readonly Pages?: typeof RequestPages | undefined;
   /** Throws when the node is not one that this client wants to talk to. */
   checkHello(theirs: Hello): void;
   /**
@@ -60,6 +63,8 @@ export interface SessionHandlers {
 export interface RequestHeader extends FrameHeader {
   /** The span that caused the request, if the call is traced. */
   readonly traceparent?: string | undefined;
+  /** True if the request may share a page with others. */
+  readonly isPaged?: boolean;
 }
 
 /**
@@ -138,6 +143,7 @@ export class Session {
   /** The client trusts the lengths that its node announces, so the decoder allocates the whole announced length of a frame at once. */
   readonly #decoder: FrameDecoder;
   readonly #greeting: Timer;
+  readonly #pages: RequestPages | undefined;
   /** Requests that were sent and not answered. */
   readonly #sent = new OpenRequests<PendingRequest>();
   /** The bytes that the sent requests take of the window. */
@@ -181,6 +187,7 @@ export class Session {
       closed: (reason) => this.#lose(reason),
     });
     this.#decoder = new FrameDecoder(undefined, Infinity, this.#link.memoryFor);
+    this.#pages = handlers.Pages && new handlers.Pages(this.#link, (id, error) => this.#withdraw(id, error));
   }
 
   get isOpen(): boolean {
@@ -312,25 +319,40 @@ export class Session {
   #send(pending: PendingRequest, waiter: Waiter): void {
     pending.operationId = this.#sent.nextId();
     pending.sentAt = this.#clock.monotonicMs();
-    let frame: Uint8Array;
+    let frame: Uint8Array | undefined;
+    let bytes: number | undefined;
     let isScan: boolean;
     try {
       const message = forRelease(waiter.message(pending), this.#release, this.address);
       isScan = message.type === 'scan';
       pending.kind = hedgedKindOf(message);
       const header = waiter.header(pending.operationId);
-      frame = encodeTraced(header, message, header.traceparent, this.#link.framePool);
+      bytes = this.#pages?.add(header, message, this.#release);
+      bytes ??= (frame = encodeTraced(header, message, header.traceparent, this.#link.framePool)).length;
       if (header.deadlineMs > 0) pending.deadline = pending.sentAt + header.deadlineMs;
     } catch (error) {
       waiter.unsendable(error, pending);
       return;
     }
-    pending.bytes = frame.length + overheadBytes;
+    pending.bytes = bytes + overheadBytes;
     this.#sent.add(pending);
     this.#sentBytes += pending.bytes;
     if (pending.kind !== undefined) this.speedAt(pending.kind)?.asked(pending.sentAt);
+    if (frame === undefined) return;
+    this.#pages?.flush();
     // Flush a scan request at once, so that the node prepares the next page while decoding the current page blocks the event loop.
     this.#link.send(frame, isScan);
+  }
+
+  /** Ends a request that a page has taken, and could not encode. */
+  #withdraw(operationId: number, error: unknown): void {
+    const pending = this.#sent.get(operationId);
+    if (pending === undefined) return;
+    this.#sent.delete(pending);
+    this.#sentBytes -= pending.bytes;
+    if (pending.kind !== undefined) this.speedAt(pending.kind)?.failed(pending.sentAt);
+    pending.waiter?.unsendable(error, pending);
+    if (this.isOpen) this.#sendUnsent();
   }
 
   #sendUnsent(): void {
@@ -408,6 +430,7 @@ export class Session {
     if (this.#state === 'closed') return;
     this.#state = 'closed';
     this.#greeting.cancel();
+    this.#pages?.flush();
     this.#link.close();
     const sent = this.#sent.all().sort((a, b) => a.operationId - b.operationId);
     const lost = [...sent, ...this.#unsent];

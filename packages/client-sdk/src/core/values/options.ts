@@ -69,6 +69,9 @@ export function checkTimeout(given: number | TemporalDuration, code: KvErrorCode
   throw wrongNumber('a timeout must be a number from 1 to 2^31-1 ms', ms, code);
 }
 
+/** The option that marks a call as one of many. It is registered, because the adapters may be bundled with another copy of the client. */
+export const oneOfMany: symbol = Symbol.for('kv.oneOfMany');
+
 /** The options that limit how long a call takes. */
 export interface CallTime {
   readonly timeoutMs?: number | undefined;

@@ -4,7 +4,7 @@
  * @packageDocumentation
  */
 import { EventEmitter } from 'node:events';
-import { asOneCall } from '../../core/api/call-steps.ts';
+import { asOneCall, pagedStepOptions, stepOptions } from '../../core/api/call-steps.ts';
 import { type Keyspace, KvError } from '../../core/index.ts';
 import { refuseBuiltIn, wrongType } from '../../core/values/option-names.ts';
 import { AdapterKeys, checkKeyspace } from '../adapter-keys.ts';
@@ -140,7 +140,7 @@ export class KeyvKv extends EventEmitter {
   async getMany<Value>(keys: string[]): Promise<(Value | undefined)[]> {
     return await readAll(this.#keyspace, keys, (key) => {
       const [values, stored] = this.#locate(key);
-      return () => values.get(stored) as Promise<Value | undefined>;
+      return () => values.get(stored, pagedStepOptions) as Promise<Value | undefined>;
     });
   }
 
@@ -207,13 +207,15 @@ export class KeyvKv extends EventEmitter {
       this.#overtaking.find(`key ${stored}`, delay) ?? this.#overtaking.find(`all ${keys.prefix}`, delay);
     if (deletion !== undefined) deletion.hasOvertaken = true;
     const ms = this.#version === 5 ? ttl : timeUntil(expires);
-    await (deletion?.ended ?? asOneCall(this.#keyspace, () => keys.set(stored, value, ms, isExact)));
+    const steps = call === 'set' ? stepOptions : pagedStepOptions;
+    await (deletion?.ended ?? asOneCall(this.#keyspace, () => keys.set(stored, value, ms, isExact, steps)));
     return true;
   }
 
   async #delete(call: 'delete' | 'deleteMany', key: string): Promise<boolean> {
     const [keys, stored] = this.#locate(key);
-    const deletion: Deletion = { ended: asOneCall(this.#keyspace, () => keys.deleteIfThere(stored)) };
+    const steps = call === 'delete' ? stepOptions : pagedStepOptions;
+    const deletion: Deletion = { ended: asOneCall(this.#keyspace, () => keys.deleteIfThere(stored, steps)) };
     this.#noteDeletion(call, `key ${stored}`, deletion);
     return (await deletion.ended) === true || deletion.hasOvertaken === true;
   }

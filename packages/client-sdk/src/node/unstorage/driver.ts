@@ -1,6 +1,6 @@
 /** The driver, for all runtimes. */
 import type { Driver, TransactionOptions } from 'unstorage';
-import { asOneCall } from '../../core/api/call-steps.ts';
+import { asOneCall, pagedStepOptions } from '../../core/api/call-steps.ts';
 import type { ConnectTarget, Keyspace, KvClient } from '../../core/index.ts';
 import { invalidTtl } from '../../core/values/expiry.ts';
 import { checkOptions, optionNames, wrongType } from '../../core/values/option-names.ts';
@@ -53,7 +53,8 @@ function msOf(ttl: KvDriverOptions['ttl']): number | undefined {
 
 function driverOf(keyspace: Keyspace, prefix: string, ttlMs: number | undefined): Driver {
   const keys = new AdapterKeys(keyspace, 'unstorage', prefix);
-  const read = async (key: string): Promise<string | null> => ((await keys.get(prefix + key)) as string) ?? null;
+  const read = async (key: string, steps?: object): Promise<string | null> =>
+    ((await keys.get(prefix + key, steps)) as string) ?? null;
   const get = (key: string): Promise<string | null> => asOneCall(keyspace, () => read(key));
   const set = async (key: string, value: unknown, options: TransactionOptions = {}): Promise<void> => {
     const ms = msOf((options['ttl'] as KvDriverOptions['ttl']) ?? undefined) ?? ttlMs;
@@ -77,7 +78,7 @@ function driverOf(keyspace: Keyspace, prefix: string, ttlMs: number | undefined)
       readAll(
         keyspace,
         items.map(({ key }) => key),
-        (key) => async () => ({ key, value: await read(key) }),
+        (key) => async () => ({ key, value: await read(key, pagedStepOptions) }),
       ),
     setItem: set,
     setItemRaw: set,

@@ -3,7 +3,14 @@
  * deadline, whichever comes first. Requests to this member itself use no frames, and may be answered synchronously.
  */
 import { encodeTraced, type FrameHeader, type Message, OpenRequests, type Refusal, type ReplicaWrite } from '@kv/wire';
-import { type AnswerTo, highestOperationId, isReply, type Question } from '@kv/wire/internal';
+import {
+  type AnswerTo,
+  fitsMemberPage,
+  highestOperationId,
+  isReply,
+  pagesRelease,
+  type Question,
+} from '@kv/wire/internal';
 import type { Uses } from '../../base/basics.ts';
 import { busy, deadlinePassed } from '../../base/refusals.ts';
 import type { Origin } from '../../base/tenants.ts';
@@ -12,6 +19,8 @@ import { isVacant } from '../topology/places.ts';
 import type { PlacedTopology } from '../topology/topology.ts';
 import type { CentreLinks } from './centre-links.ts';
 import type { InboundRequest, Reply } from './handler.ts';
+import type { Handshake } from './handshake.ts';
+import { type Envelope, OutgoingPages } from './outgoing-pages.ts';
 import { type Quorum, refusalLimitMs, type SpareOwnerParts } from './swamped.ts';
 
 /** `refused` guarantees that the member did nothing. After `unreachable` it may have executed the request. */
@@ -49,6 +58,8 @@ type SendOptions = {
   readonly origin?: Origin | undefined;
   /** True if a reply is expected. Default false. */
   readonly isAsked?: boolean;
+  /** True if the message may share a page with others. Default false. */
+  readonly isPaged?: boolean | undefined;
 };
 
 /** This member's own handlers. */
@@ -78,6 +89,7 @@ interface PeerRequestsParts
   extends SpareOwnerParts,
     Uses<'clock' | 'framePool' | 'options' | 'random' | 'timers' | 'transport'> {
   readonly clocks: MemberClocks;
+  readonly handshake: Handshake;
   readonly links: CentreLinks;
   readonly membership: SpareOwnerParts['membership'] & { addressOf(member: string): string };
   readonly server: LocalServer;
@@ -87,6 +99,7 @@ interface PeerRequestsParts
 export class PeerRequests {
   readonly #parts: PeerRequestsParts;
   readonly #open: OpenRequests<OpenRequest>;
+  readonly #pages = new OutgoingPages((envelope, message) => this.#sendFrame(envelope, message));
   #isStopped = false;
 
   constructor(parts: PeerRequestsParts) {
@@ -154,7 +167,17 @@ export class PeerRequests {
     this.#open.add({ operationId, request, sentAt, isSpare: refuseAfterMs !== undefined });
     if ('key' in message || message.type === 'attempt-query') this.#parts.responsiveness.asked(to);
     const deadlineMs = Math.max(1, Math.ceil(deadline - headStartMs - sentAt));
-    this.send(to, message, { operationId, keyspaceId, epoch, deadlineMs, origin, refuseAfterMs, isAsked: true });
+    const isPaged = request.quorum?.isPaged;
+    this.send(to, message, {
+      operationId,
+      keyspaceId,
+      epoch,
+      deadlineMs,
+      origin,
+      refuseAfterMs,
+      isAsked: true,
+      isPaged,
+    });
   }
 
   /**
@@ -219,12 +242,10 @@ export class PeerRequests {
       origin,
       refuseAfterMs,
       isAsked = false,
+      isPaged = false,
     }: SendOptions = {},
   ): void {
-    const { transport, membership, clocks, topology, framePool, lag } = this.#parts;
-    const address = membership.addressOf(to);
-    // The recipient is not a member, and has not been heard since this member started.
-    if (address === '') return;
+    const { clocks, topology, lag } = this.#parts;
     const planned = epoch ?? topology().epoch;
     const stamp = clocks.outgoingStamp();
     // A reply has no deadline, so that field carries this node's event-loop lag.
@@ -239,8 +260,25 @@ export class PeerRequests {
       tenant: origin?.tenant,
       refuseAfterMs,
     };
-    const frame = encodeTraced(header, message, origin?.traceparent, framePool);
-    transport.send(to, address, frame, isAsked, replies);
+    const envelope = { to, header, isAsked, replies };
+    if (isPaged && origin?.traceparent === undefined && fitsMemberPage(message) && this.#readsPages(to))
+      return this.#pages.add(envelope, message);
+    this.#pages.flush(to);
+    this.#sendFrame(envelope, message, origin?.traceparent);
+  }
+
+  /** After a lost link, the member may have come back on an older release. */
+  #readsPages(member: string): boolean {
+    const { handshake, responsiveness } = this.#parts;
+    return handshake.knowsRelease(member, pagesRelease) && !responsiveness.hasLostLink(member);
+  }
+
+  #sendFrame({ to, header, isAsked, replies }: Envelope, message: Message, traceparent?: string): void {
+    const { transport, membership, framePool } = this.#parts;
+    const address = membership.addressOf(to);
+    // The recipient is not a member, and has not been heard since this member started.
+    if (address === '') return;
+    transport.send(to, address, encodeTraced(header, message, traceparent, framePool), isAsked, replies);
   }
 
   /** Returns false if no request waits for this reply from this member: the reply is late, duplicated or forged. */
@@ -287,6 +325,7 @@ export class PeerRequests {
   /** Drops the failures that are still to be reported. */
   stop(): void {
     this.#isStopped = true;
+    this.#pages.clear();
   }
 
   /** Pings quiet members. A member whose only request waits for its disk would otherwise look silent. */

@@ -13,6 +13,8 @@ import { isDependable, type OwnerSignals } from './usable-owners.ts';
 export interface Quorum extends Pick<ReplicaPlan, 'replicas' | 'needed'> {
   /** The owner to which the range is being handed over. It may not serve yet. */
   readonly receiver?: string | undefined;
+  /** True if the messages to the owners may share pages with those of other keys. */
+  readonly isPaged?: boolean | undefined;
 }
 
 export type SpareOwnerParts = Uses<'lag'> & OwnerSignals;

@@ -73,6 +73,14 @@ export function takesBatchedReads(
 }
 
 /**
+ * Returns the milliseconds after which an owner counts as late for a read of many keys: 20, plus the round trip and the lag of the event
+ * loops. Higher: a frozen node delays a read for longer. Lower: more reads are repeated in vain.
+ */
+export function lateBatchMs(responsiveness: Pick<Responsiveness, 'timeoutFor'>, owner: string): number {
+  return responsiveness.timeoutFor(owner, 20, 1);
+}
+
+/**
  * True if the owner's hints should be read and sent. Gossip believes a frozen owner alive for some seconds, and the first read of its
  * hints sorts the whole memtable, just when every write needs this node. After a lost link, the owed replies will never come.
  * @param overdueMs how long it may owe a reply

@@ -11,7 +11,7 @@ import { isExpired } from '../../base/record.ts';
 import type { Handshake } from '../../cluster/calls/handshake.ts';
 import type { PeerRequests } from '../../cluster/calls/peer-requests.ts';
 import type { Responsiveness } from '../../cluster/calls/responsiveness.ts';
-import { takesBatchedReads } from '../../cluster/calls/usable-owners.ts';
+import { lateBatchMs, takesBatchedReads } from '../../cluster/calls/usable-owners.ts';
 import type { MemberClocks } from '../../cluster/clocks/member-clocks.ts';
 import type { Membership } from '../../cluster/membership/membership.ts';
 import { nearestFirst } from '../request/request-plan.ts';
@@ -26,12 +26,6 @@ export interface BatchParts extends Uses<'clock' | 'latencies' | 'options' | 'se
   readonly membership: Membership;
   readonly peers: PeerRequests;
 }
-
-/**
- * An owner counts as late after this time plus the round trip and the lag of the event loops. Higher: a frozen node delays a
- * read for longer. Lower: more reads ask a spare owner in vain.
- */
-const lateAfterMs = 20;
 
 interface KeyRead {
   readonly request: StrongRequest;
@@ -100,7 +94,7 @@ export class BatchedGets {
       this.#hasWaitedInVain = true;
       end();
     });
-    const lateMs = Math.max(...Array.from(first, (owner) => responsiveness.timeoutFor(owner, lateAfterMs, 1)));
+    const lateMs = Math.max(...Array.from(first, (owner) => lateBatchMs(responsiveness, owner)));
     const hedge = timers.set(lateMs, () => {
       if (options.hedgeShare > 0) for (const [to, some] of this.#addSpares(reads)) ask(to, some);
     });

@@ -2,7 +2,7 @@
 import { noRepairs, type ReplicaAnswer } from '@kv/quorum';
 import type { ReplicaRead, ReplicaReadReply } from '@kv/wire';
 import { countStoredRead } from '../../base/count-requests.ts';
-import { heldIn, isLiveWithoutBytes } from '../../base/record.ts';
+import { heldIn, type HeldRecord, isLiveWithoutBytes } from '../../base/record.ts';
 import type { Origin } from '../../base/tenants.ts';
 import type { PeerFailure, PeerRequest } from '../../cluster/calls/peer-requests.ts';
 import type { CoordinatorDependencies } from '../request/dependencies.ts';
@@ -23,12 +23,18 @@ export class OwnRead implements PeerRequest<ReplicaRead> {
   #hasFailed = false;
 
   /** Starts the local read. Returns undefined if this member's answer would not be enough, or its disk is slow. */
-  static begin(
-    { self, health, latencies, peers }: CoordinatorDependencies,
-    { plan, startedAt, deadline, origin }: RequestContext<RequestPlan>,
-  ): OwnRead | undefined {
+  static begin(dependencies: CoordinatorDependencies, context: RequestContext<RequestPlan>): OwnRead | undefined {
+    const { self, health, latencies } = dependencies;
+    const { plan, startedAt } = context;
     if (plan.needed !== 1 || !plan.replicas.includes(self) || health.own.slow) return undefined;
-    if (latencies.of(self).value.mayYield(startedAt)) return undefined;
+    return latencies.of(self).value.mayYield(startedAt) ? undefined : OwnRead.ask(dependencies, context);
+  }
+
+  /** Starts the local read, whatever the quorum. */
+  static ask(
+    { self, peers }: CoordinatorDependencies,
+    { plan, deadline, origin }: RequestContext<RequestPlan>,
+  ): OwnRead {
     const read = new OwnRead(self, plan, deadline, origin);
     peers.ask(read);
     return read;
@@ -63,6 +69,13 @@ export class OwnRead implements PeerRequest<ReplicaRead> {
     this.listener?.failed(failure, reason);
   }
 
+  /** Returns what this member holds, or undefined if that is not known yet or is of no use. */
+  heldAt(nowMs: number): HeldRecord | undefined {
+    const held = this.#reply && heldIn(this.#reply);
+    // This member dropped the value's bytes too early. Other owners may still have them.
+    return held === undefined || isLiveWithoutBytes(held, nowMs) ? undefined : held;
+  }
+
   /**
    * Returns the result that a `ReadOperation` would give, or undefined if a full read is needed: for example, for a
    * lost or damaged record.
@@ -71,10 +84,8 @@ export class OwnRead implements PeerRequest<ReplicaRead> {
     dependencies: CoordinatorDependencies,
     { plan, nowMs, startedAt, origin }: RequestContext<RequestPlan>,
   ): StoredReadResult | undefined {
-    if (this.#reply === undefined) return undefined;
-    const held = heldIn(this.#reply);
-    // This member dropped the value's bytes too early. Other owners may still have them.
-    if (isLiveWithoutBytes(held, nowMs)) return undefined;
+    const held = this.heldAt(nowMs);
+    if (held === undefined) return undefined;
     const { self, clock, hedges, latencies } = dependencies;
     const { replicas, epoch, needed, down = [] } = plan;
     const { version, value } = held;

@@ -23,7 +23,7 @@ import type { MakeSharedGets } from './shared-gets.ts';
 export interface CoordinatorDependencies
   extends ReadDriverDependencies,
     RequestCheckParts,
-    Uses<'codec' | 'deadlineClock' | 'dotActor' | 'durations' | 'log' | 'tracer' | 'traffic'> {
+    Uses<'codec' | 'deadlineClock' | 'dotActor' | 'durations' | 'log' | 'timers' | 'tracer' | 'traffic'> {
   readonly addresses: AddressBook;
   readonly brokenLinks: Pick<BrokenLinks, 'isBroken'>;
   readonly clocks: MemberClocks;

@@ -57,6 +57,7 @@ export interface RequestPlan extends ReplicaPlan, PartitionPlan, Omit<QuorumOwne
   readonly askFirst?: string | undefined;
   readonly isForWatch?: boolean | undefined;
   readonly canFailOver?: boolean | undefined;
+  readonly isPaged?: boolean | undefined;
 }
 
 interface PlansParts extends Uses<'self'> {
@@ -137,6 +138,7 @@ export class PartitionPlans {
       askFirst: request.askFirst,
       isForWatch: request.isForWatch,
       canFailOver: request.canFailOver,
+      isPaged: request.isPaged,
     } satisfies Required<RequestPlan>;
   }
 

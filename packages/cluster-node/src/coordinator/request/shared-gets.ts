@@ -222,6 +222,8 @@ const mustAgree: Readonly<Record<Exclude<keyof GetRequest, 'keyspace' | 'key'>, 
   timeoutMs: false,
   arrivedAt: false,
   codecs: false,
+  // Pages change only how the messages travel.
+  isPaged: false,
   // A shared read has a tenant of its own.
   tenant: false,
   // Gets that this node traces, and those of watches, never wait for a shared read.

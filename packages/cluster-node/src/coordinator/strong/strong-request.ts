@@ -42,5 +42,6 @@ export function planOfRound(topology: PlacedTopology, requested: RecordKey): Req
     askFirst: undefined,
     isForWatch: undefined,
     canFailOver: undefined,
+    isPaged: undefined,
   } satisfies Required<RequestPlan>;
 }

@@ -142,6 +142,14 @@ export class BudgetShare {
     if (!this.#isBack) this.#set(bytes);
   }
 
+  /** Moves that many of its bytes into a new share. */
+  split(bytes: number): BudgetShare {
+    const part = new BudgetShare(this.#client, 0);
+    this.#bytes -= bytes;
+    part.#bytes = bytes;
+    return part;
+  }
+
   /** Releases the share. Further calls do nothing. */
   giveBack(): void {
     this.#set(0);
@@ -149,7 +157,7 @@ export class BudgetShare {
   }
 
   #set(bytes: number): void {
-    this.#client.add(bytes - this.#bytes);
+    if (bytes !== this.#bytes) this.#client.add(bytes - this.#bytes);
     this.#bytes = bytes;
   }
 }

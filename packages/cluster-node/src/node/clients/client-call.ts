@@ -37,6 +37,8 @@ export interface ClientCall {
   readonly arrivedAt?: number | undefined;
   /** See {@link RequestOptions.canFailOver}. */
   readonly canFailOver?: boolean | undefined;
+  /** True for a part of a page, which has had its turn in the work queue. See {@link RequestOptions.isPaged}. */
+  readonly isPaged?: boolean | undefined;
   /** The value codecs that the client's hello names. Default: none. */
   readonly codecs?: readonly number[] | undefined;
   readonly answer: (reply: Message) => void;
@@ -84,7 +86,7 @@ export function optionsOf<Given extends MessageOptions>(
     const text = `keyspace ${name} has ${has}: send the requests for keyspaces ${needed} siblings`;
     throw new RequestError('NOT_SUPPORTED', text);
   }
-  const { epoch = topology.epoch, timeoutMs, traceparent, arrivedAt, canFailOver } = call;
+  const { epoch = topology.epoch, timeoutMs, traceparent, arrivedAt, canFailOver, isPaged } = call;
   const number = r ?? w;
   const quorum = number === undefined || mode === 'strong' ? undefined : unpackQuorum(number);
   const level = quorum && (quorum.level ?? levelOf(quorum.number, epoch, keyspace, topology.state));
@@ -101,6 +103,7 @@ export function optionsOf<Given extends MessageOptions>(
     tenant,
     arrivedAt,
     canFailOver,
+    isPaged,
   };
 }
 

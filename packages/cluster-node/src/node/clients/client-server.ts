@@ -2,8 +2,8 @@
  * Takes the frames of clients through the entrance, and sends each reply as one frame. A frame is in memory already, so
  * it is admitted before it may wait for the topology.
  */
-import { encodeTraced, type FrameHeader, type Message } from '@kv/wire';
-import { lockContentType, type TracedFrame, unpackQuorum } from '@kv/wire/internal';
+import { encodeTraced, type Frame, type FrameHeader, type Message } from '@kv/wire';
+import { framesIn, lockContentType, type TracedFrame, unpackQuorum } from '@kv/wire/internal';
 import type { Uses } from '../../base/basics.ts';
 import { RequestError } from '../../base/errors.ts';
 import { refusal } from '../../base/refusals.ts';
@@ -20,11 +20,33 @@ import type { BudgetShare, ClientBudget } from './byte-budget.ts';
 import { quorumIn } from './client-call.ts';
 import { type ClientRequest, clientRequest } from './client-requests.ts';
 import type { Entrance } from './entrance.ts';
+import { workOfPage } from './work.ts';
 
-/** Sends an answer to a client, and calls `left` once the answer has left this process or was discarded. */
-export type Reply = (frame: Uint8Array, left: () => void) => void;
+/**
+ * Sends an answer to a client, and calls `left` once the answer has left this process or was discarded.
+ * @param hasMore true if other parts of the same page are still to be answered
+ */
+export type Reply = (frame: Uint8Array, left: () => void, hasMore?: boolean) => void;
 
-interface ClientServerParts extends Uses<'clock' | 'counters' | 'framePool' | 'log' | 'lag' | 'ready' | 'tracer'> {
+/** The connection on which a frame has arrived. */
+export interface Sender {
+  readonly client: ClientBudget;
+  readonly caller: Caller | undefined;
+  readonly codecs: readonly number[] | undefined;
+}
+
+/** What a part gets from its page, which has passed admission and the work queue as a whole. */
+interface AdmittedPart {
+  readonly share: BudgetShare;
+  /** When the page arrived, in monotonic milliseconds. */
+  readonly arrivedAt: number;
+  readonly waitedMs: number;
+  /** Set if the work queue has refused the page. */
+  readonly refusal?: RequestError | undefined;
+}
+
+interface ClientServerParts
+  extends Uses<'clock' | 'counters' | 'framePool' | 'log' | 'lag' | 'options' | 'ready' | 'tracer'> {
   readonly clocks: MemberClocks;
   readonly topology: () => PlacedTopology;
 }
@@ -50,20 +72,88 @@ export class ClientServer {
   }
 
   /** @param bytes the size of the frame */
-  serve(
+  serve(frame: TracedFrame, bytes: number, reply: Reply, sender: Sender): void {
+    if (frame.message.type === 'page') this.#servePage(frame, bytes, reply, sender);
+    else this.#serveOne(frame, bytes, reply, sender);
+  }
+
+  /** Each part has its own rights, handler and answer. If the page cannot be admitted whole, each part is served like a frame. */
+  #servePage(page: TracedFrame, bytes: number, reply: Reply, sender: Sender): void {
+    const { clock, options } = this.#parts;
+    const { traceparent, header } = page;
+    const frames = framesIn(page);
+    const [{ message }] = frames as [Frame];
+    const { kind } = clientRequest(message.type);
+    const bytesEach = Math.ceil(bytes / frames.length);
+    let unanswered = frames.length;
+    const replyToPart: Reply = (frame, left) => reply(frame, left, (unanswered -= 1) > 0);
+    const isAlike = (frame: Frame): boolean =>
+      clientRequest(frame.message.type).kind === kind && !this.#isBehind(frame.header, frame.message);
+    const mayStayWhole = traceparent === undefined && this.#entrance.knows(header.keyspaceId) && frames.every(isAlike);
+    const share = mayStayWhole ? this.#admitAll(sender.client, kind, header, bytesEach, frames.length) : undefined;
+    if (share === undefined) {
+      const trace = traceparent === undefined ? {} : { traceparent };
+      for (const frame of frames) this.#serveOne({ ...frame, ...trace }, bytesEach, replyToPart, sender);
+      return;
+    }
+    const arrivedAt = clock.monotonicMs();
+    const shareBytes = share.bytes / frames.length;
+    const serveParts = (replyTo: Reply, refusal?: RequestError): void => {
+      const waitedMs = Math.floor(clock.monotonicMs() - arrivedAt);
+      for (const frame of frames)
+        this.#serveOne(frame, bytesEach, replyTo, sender, {
+          share: share.split(shareBytes),
+          arrivedAt,
+          waitedMs,
+          refusal,
+        });
+    };
+    const timeoutMs = Math.min(...frames.map(({ header: { deadlineMs } }) => deadlineMs || options.requestTimeoutMs));
+    this.#entrance.servePage(
+      workOfPage(frames.length, kind === 'write'),
+      { keyspace: header.keyspaceId, timeoutMs, maxWaitMs, tenant: sender.client.tenant, arrivedAt, message },
+      (slot) =>
+        serveParts((frame, left) => {
+          replyToPart(frame, left);
+          slot(1);
+        }),
+      (refusal) => serveParts(replyToPart, refusal),
+    );
+  }
+
+  /** Reserves the memory of `count` requests at once. Returns undefined if there is no room. */
+  #admitAll(
+    client: ClientBudget,
+    kind: ClientRequest['kind'],
+    { keyspaceId }: FrameHeader,
+    bytesEach: number,
+    count: number,
+  ): BudgetShare | undefined {
+    let share: BudgetShare;
+    try {
+      share = this.#entrance.admit(client, kind, keyspaceId, bytesEach);
+    } catch (error) {
+      if (error instanceof RequestError) return undefined;
+      throw error;
+    }
+    if (client.hasRoom((count - 1) * share.bytes) && share.resize(count * share.bytes)) return share;
+    share.giveBack();
+    return undefined;
+  }
+
+  #serveOne(
     { header, message, traceparent }: TracedFrame,
     bytes: number,
     reply: Reply,
-    client: ClientBudget,
-    caller?: Caller,
-    codecs?: readonly number[],
+    { client, caller, codecs }: Sender,
+    part?: AdmittedPart,
   ): void {
-    const arrivedAt = this.#parts.clock.monotonicMs();
+    const arrivedAt = part?.arrivedAt ?? this.#parts.clock.monotonicMs();
     const entrance = this.#entrance;
     const request = clientRequest(message.type);
     const { kind } = request;
     const keys = request.keys?.(message) ?? 1;
-    let share: BudgetShare | undefined;
+    let share = part?.share;
     const span = traceparent === undefined ? undefined : this.#parts.tracer?.begin(message.type, traceparent);
     const action = caller && request.action?.(message);
     const send = (frame: Uint8Array, failure: string | undefined): void => {
@@ -88,8 +178,9 @@ export class ClientServer {
       else refuse(busy);
     };
     if (hasExpiredInSocket(this.#parts, header)) return refuse(expiredForSdk);
+    if (part?.refusal !== undefined) return refuse(part.refusal);
     try {
-      if (kind !== 'none') share = entrance.admit(client, kind, header.keyspaceId, bytes);
+      if (kind !== 'none') share ??= entrance.admit(client, kind, header.keyspaceId, bytes);
       if (share !== undefined) entrance.admission.moreReads(share, keys - 1);
     } catch (error) {
       return refuse(error);
@@ -104,7 +195,7 @@ export class ClientServer {
         if (epoch > topology.epoch && takesLock(message)) {
           throw new RequestError('NOT_READY', 'this node has an older topology than the client: ask another one');
         }
-        const timeoutMs = deadlineMs === 0 ? undefined : deadlineMs;
+        const timeoutMs = deadlineMs === 0 ? undefined : Math.max(1, deadlineMs - (part?.waitedMs ?? 0));
         const parent = span?.traceparent ?? traceparent;
         const call = {
           caller,
@@ -116,6 +207,7 @@ export class ClientServer {
           traceparent: parent,
           arrivedAt,
           canFailOver: true,
+          isPaged: part !== undefined,
           codecs,
           answer,
           refuse,

@@ -206,6 +206,7 @@ export class Entrance {
    */
   serve(message: Message, call: ClientCall): void {
     this.authorize(call.caller, call.keyspace, message);
+    if (call.isPaged === true) return this.#handle(message, call);
     const { client, keyspace, timeoutMs, maxWaitMs, arrivedAt } = call;
     this.#inTurn<Waitable, Message>(
       clientRequest(message.type).work?.(message, this.#idOf(keyspace)),
@@ -215,6 +216,15 @@ export class Entrance {
       (left, answer, refuse) =>
         this.#handle(message, { ...call, timeoutMs: left.timeoutMs, arrivedAt: left.arrivedAt, answer, refuse }),
     );
+  }
+
+  /**
+   * Calls `begin` when the work queue lets a page start. Its parts then pass {@link serve} without another wait, and each must free its
+   * part of the slot. Only for the packages of this workspace.
+   * @param page has the shortest timeout of the parts, and the first of their messages
+   */
+  servePage(work: Work, page: Waitable, begin: (slot: Slot) => void, refuse: Refused): void {
+    this.#whenAllowed(work, page, refuse, begin);
   }
 
   /** Without `refused` the request starts at once, however busy the member is. */
@@ -354,14 +364,24 @@ export class Entrance {
     begin: Begin<Request, Result>,
   ): void {
     if (work === undefined) return begin(request, done, refuse);
+    this.#whenAllowed(work, request, refuse, (slot, left, refused) => beginIn(slot, left, done, refused, begin));
+  }
+
+  /** Calls `start` with a slot of the work queue and what is left of the request, or else calls `refuse`. */
+  #whenAllowed<Request extends Waitable>(
+    work: Work,
+    request: Request,
+    refuse: Refused,
+    start: (slot: Slot, left: Request, refuse: Refused) => void,
+  ): void {
     const { backupBarrier, clock, options, work: queue } = this.#dependencies;
     // A write that a backup has paused needs no CPU time. In the queue it would displace reads, and look like overload.
     if (work.isWrite === true && backupBarrier.areHeld)
-      return void backupBarrier.delay(() => this.#inTurn(work, request, done, refuse, begin), refuse);
+      return void backupBarrier.delay(() => this.#whenAllowed(work, request, refuse, start), refuse);
     const { keyspace, timeoutMs = options.requestTimeoutMs, maxWaitMs, tenant, transaction } = request;
     if (transaction !== 'continues' && hasExpired(this.#dependencies, timeoutMs)) return refuse(expired);
     const slot = transaction === 'continues' || work.isUrgent === true ? queue.resume(work) : queue.enter(work);
-    if (slot !== undefined) return beginIn(slot, request, done, refuse, begin);
+    if (slot !== undefined) return start(slot, request, refuse);
     const { arrivedAt = clock.monotonicMs() } = request;
     const refuseLate = (error: RequestError): void => {
       this.#recordRefusal(work, request, arrivedAt);
@@ -371,7 +391,7 @@ export class Entrance {
       flow: flowOf(tenant, this.#idOf(keyspace)),
       timeoutMs: Math.min(timeoutMs, maxTimeoutMs),
       maxWaitMs,
-      start: (given, leftMs) => beginIn(given, { ...request, timeoutMs: leftMs, arrivedAt }, done, refuseLate, begin),
+      start: (given, leftMs) => start(given, { ...request, timeoutMs: leftMs, arrivedAt }, refuseLate),
       refuse: refuseLate,
     });
   }

@@ -49,8 +49,11 @@ export interface WaitTerms {
   readonly refuse: Refused;
 }
 
-/** Call it when the request has its answer. Further calls do nothing. */
-export type Slot = () => void;
+/**
+ * Call it when the request has its answer. Further calls do nothing.
+ * @param part frees only this much of the cost, when a part of a page has its answer
+ */
+export type Slot = (part?: number) => void;
 
 interface Waiter {
   readonly work: Work;
@@ -248,16 +251,15 @@ export class WorkQueue implements Service {
     if (this.running >= this.limit / 2) lag.hurry();
     scheduler.requestArrived();
     scheduler.copies.requestStarted(cost, this.#load);
-    let isHeld = true;
-    return () => {
-      if (!isHeld) return;
-      isHeld = false;
-      lane.running -= cost;
-      this.running -= cost;
-      if (isOneRound === true) this.#oneRoundRunning -= cost;
-      const tookMs = clock.monotonicMs() - startedAt;
-      lane.usualMs += newTimeWeight * (tookMs - lane.usualMs);
+    let held = cost;
+    return (part = held) => {
+      if (held === 0) return;
+      held -= part;
+      lane.running -= part;
+      this.running -= part;
+      if (isOneRound === true) this.#oneRoundRunning -= part;
       this.#hasEndedAny = true;
+      if (held === 0) lane.usualMs += newTimeWeight * (clock.monotonicMs() - startedAt - lane.usualMs);
       if (keys !== undefined) this.#crowded.leave(keys);
       if (keys !== undefined || this.waiting > 0) this.#startWaiting();
     };

@@ -25,9 +25,9 @@ export function workOfKeys(count: number, keys?: readonly string[]): Work {
   return { lane, cost: Math.max(1, count), keys };
 }
 
-/** A page of a restore stays out of the lane of puts, so that the writes of applications do not wait behind it. */
-export function workOfPage(records: number): Work {
-  return { lane: 'bulk', cost: Math.max(1, records), isOneRound: true, isWrite: true };
+/** A page stays out of the lanes of gets and puts, so that single calls do not wait behind it. */
+export function workOfPage(keys: number, isWrite = true): Work {
+  return { lane: 'bulk', cost: Math.max(1, keys), isOneRound: true, isWrite };
 }
 
 /** A change that only checks its keys holds none. */

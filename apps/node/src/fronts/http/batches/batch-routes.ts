@@ -51,6 +51,7 @@ export function addBatchRoutes(app: Hono<{ Bindings: HttpBindings }>, dependenci
       traceparent: traceparentOf(incoming),
       tenant: share.tenant,
       arrivedAt: arrivalOf(incoming),
+      isPaged: true,
     };
     const options = { shared, timeoutMs, answerBytes: maxValueBytes, grow };
     const run = new BatchRun({ entrance, caller: callerOf(incoming), nameOf, problemOf }, options);
