@@ -1,12 +1,13 @@
 /** Opens a database: stores its declaration in the catalog, and combines the calls of its parts. */
 import type { KvClient, TemporalDuration } from '@kv/client-sdk';
 import { checkDuration, checkName, checkOptions, checkType } from './base/checks.ts';
-import { CollectionError } from './base/errors.ts';
+import { CollectionError, quote } from './base/errors.ts';
 import { checkPorts, maxDelayMs, type Ports } from './base/ports.ts';
 import { resultKey } from './format/keys.ts';
 import { fromJson, toJson } from './format/values.ts';
 import type { Attempt } from './store/attempt.ts';
 import type { CatalogParts, CatalogState } from './store/catalog.ts';
+import { ensureKeyspace } from './store/keyspace.ts';
 import type { Part, Problem, RepairReport } from './store/part.ts';
 import { Store } from './store/store.ts';
 import { transact } from './store/transact.ts';
@@ -25,6 +26,11 @@ export interface DatabaseOptions {
    * leaves out. Default: `console.error`.
    */
   readonly onError?: ((error: unknown) => void) | undefined;
+  /**
+   * How long a consumer of `changes` may stay away, in milliseconds; at least 1000. It is a setting of the keyspace, which
+   * this option raises and never lowers. Default: unchanged, and a new database keeps no changes.
+   */
+  readonly changesKeptMs?: number | TemporalDuration | undefined;
   /** Replaces the clock, the timers and the randomness, for a simulator. */
   readonly ports?: Ports | undefined;
 }
@@ -42,7 +48,7 @@ export type Transaction<Parts extends Declaration> = {
 };
 
 export type Database<Parts extends Declaration> = DatabaseCalls<Parts> &
-  Omit<LaterCalls, keyof Parts> & {
+  Omit<UpkeepCalls<Parts>, keyof Parts> & {
     readonly [Name in keyof Parts]: Parts[Name] extends Part<infer Calls> ? Calls : never;
   };
 
@@ -60,15 +66,18 @@ interface DatabaseCalls<Parts extends Declaration> extends AsyncDisposable {
   ready(): Promise<void>;
   /** Waits for {@link ready}, and compares all records with their indexes. Other programs may write meanwhile. */
   verify(): Promise<Problem[]>;
-  /** Stops the workers and the filling of indexes, and waits for running jobs. It leaves the client open. */
+  /** Stops the workers and the work on indexes, and waits for running jobs. It leaves the client open. */
   close(): Promise<void>;
 }
 
-/**
- * Release 0.4.0 allowed the names of these methods for collections, counters and queues. A part with such a name hides
- * the method.
- */
-interface LaterCalls {
+/** A collection, counters or a queue may have the name of one of these methods, and then hides it. */
+interface UpkeepCalls<Parts extends Declaration> {
+  /**
+   * Drops an index that this program no longer declares, and removes its entries in the background. Returns false if the
+   * collection has no such index. Running programs that declare it can no longer query it, nor write if it is unique.
+   * @throws CollectionError INVALID_ARGUMENT, OUTDATED; KvError
+   */
+  dropIndex(collection: keyof Parts & string, index: string): Promise<boolean>;
   /**
    * Rebuilds the indexes from the records: adds missing entries, and removes stray ones. Other programs may write meanwhile.
    * If it is interrupted, a call within a day begins where it has stopped, and then checks the rest again.
@@ -89,9 +98,10 @@ export async function openDatabase<Parts extends Declaration>(
   declaration: Parts,
   options: DatabaseOptions = {},
 ): Promise<Database<Parts>> {
-  checkOptions(options, ['timeoutMs', 'onError', 'ports']);
-  const { timeoutMs: timeout = 10_000, onError, ports } = options;
+  checkOptions(options, ['timeoutMs', 'onError', 'changesKeptMs', 'ports']);
+  const { timeoutMs: timeout = 10_000, onError, changesKeptMs: kept = 0, ports } = options;
   const timeoutMs = checkDuration('timeoutMs', timeout, 1, maxDelayMs);
+  const changesKeptMs = kept === 0 ? 0 : checkDuration('changesKeptMs', kept, 1000);
   if (onError !== undefined) checkType('onError', onError, 'function');
   if (ports !== undefined) checkPorts(ports);
   if (typeof (kv as Partial<KvClient> | undefined)?.keyspace !== 'function') {
@@ -107,7 +117,7 @@ export async function openDatabase<Parts extends Declaration>(
     if (typeof part?.declare === 'function' && typeof part.open === 'function') continue;
     throw new CollectionError('INVALID_DECLARATION', `declare ${partName} with collection(), counters() or queue()`);
   }
-  await kv.keyspaces.ensure(name, { mode: 'strong' });
+  await ensureKeyspace(kv, name, changesKeptMs);
   const store = new Store(kv, name, { ports, timeoutMs, onError });
   await store.catalog.change((stored) => declared(stored, declaration));
 
@@ -148,10 +158,18 @@ export async function openDatabase<Parts extends Declaration>(
     const repaired = reports.reduce((sum, report) => sum + report.repaired, 0);
     return { repaired, remaining: reports.flatMap(({ remaining }) => remaining) };
   };
+  const dropIndex = async (collection: string, index: string): Promise<boolean> => {
+    checkType("the collection's name", collection, 'string');
+    checkType("the index's name", index, 'string');
+    store.checkOpen();
+    const part = parts.find(({ partName }) => partName === collection);
+    if (part?.dropIndex !== undefined) return await part.dropIndex(index);
+    throw new CollectionError('INVALID_ARGUMENT', `this program declares no collection ${quote(collection)}`);
+  };
   const named = Object.fromEntries(parts.map((part) => [part.partName, part.calls]));
   const transaction: typeof calls.transaction = (run, given) => store.asOneCall(() => calls.transaction(run, given));
   const verify = (): Promise<Problem[]> => store.asOneCall(() => calls.verify());
-  return { repair: () => store.asOneCall(repair), ...named, ...calls, transaction, verify } as Database<Parts>;
+  return { ...store.asCalls({ repair, dropIndex }, []), ...named, ...calls, transaction, verify } as Database<Parts>;
 }
 
 /** @throws CollectionError OUTDATED, if the catalog has lost one of the declared parts */

@@ -29,6 +29,7 @@ export type { QueueWorker, WorkOptions } from './queues/worker.ts';
 export { remove } from './records/changes.ts';
 export { collection } from './records/collection.ts';
 export type {
+  ChangesOptions,
   Collection,
   CollectionInTransaction,
   CollectionOptions,
@@ -36,8 +37,10 @@ export type {
   IndexOptions,
   ListOptions,
   QueryOptions,
+  RecordChange,
   RecordOf,
   RecordPage,
+  RecordPageOptions,
   UniqueIndex,
   WriteOptions,
 } from './records/types.ts';

@@ -1,6 +1,6 @@
 /**
- * Programs with older and newer declarations make random transactions and queries, and crash at random calls, while new
- * indexes are filled in the background. Every answer must be that of a plain Map.
+ * Programs with older and newer declarations make random transactions and queries, and crash at random calls, while
+ * indexes are filled, checked and dropped. Every answer must be that of a plain Map, and so must the copy of a feed.
  */
 import { KvError } from '@kv/client-sdk';
 import * as fc from 'fast-check';
@@ -10,25 +10,30 @@ import { collection, counters, type Database, queue, type Transaction } from './
 import { fixture, hooked, outcomeOf } from './testing/fixture.ts';
 
 const store = fixture();
-const User = z.object({ email: z.string(), city: z.string(), age: z.number() });
+const User = z.object({ email: z.string(), city: z.string(), age: z.number(), team: z.string().optional() });
 type User = z.output<typeof User>;
 const unique = { email: 'email' } as const;
 const byCity = ['city', 'age'] as const;
+const byTeam = 'team';
 const byDecade = (user: User) => Math.floor(user.age / 10);
 
-/** Version 1 stores ages as they are given. The last declaration reads such records as one year older. */
+/** Version 1 stores ages as they are given. The last declaration reads such records as one year older, or not at all. */
 const users = [
   collection(User, { unique }),
-  collection(User, { unique, indexes: { byCity } }),
-  collection(User, { unique, indexes: { byCity, byDecade } }),
+  collection(User, { unique, indexes: { byCity, byTeam } }),
+  collection(User, { unique, indexes: { byCity, byTeam, byDecade } }),
   collection(User, {
-    unique,
-    indexes: { byCity: { by: byCity, spread: true } },
+    unique: { email: { by: 'email', stable: true } },
+    indexes: { byCity: { by: byCity, spread: true }, byTeam },
     version: 2,
-    migrate: (stored) => older(User.parse(stored)),
+    migrate(stored) {
+      if (isOdd(User.parse(stored))) throw new Error('odd');
+      return older(User.parse(stored));
+    },
   }),
 ] as const;
 const older = (user: User): User => ({ ...user, age: user.age + 1 });
+const isOdd = (user: User): boolean => user.city === '}{';
 const declarationAt = (level: number) => ({
   users: users[level] as (typeof users)[1],
   stock: counters(),
@@ -39,9 +44,14 @@ type Parts = ReturnType<typeof declarationAt>;
 const id = fc.constantFrom('a', 'b', 'c', 'd', '{e}', 'f f');
 const city = fc.constantFrom('Oslo', 'Oslo 2', '}{');
 const age = fc.integer({ min: -20, max: 20 });
-const fields = { email: fc.constantFrom(...'pqrstuvw'), city, age };
+const team = fc.constantFrom('red', 'blue');
+const fields = { email: fc.constantFrom(...'pqrstuvw'), city, age, team };
 const write = fc.oneof(
-  fc.record({ type: fc.constantFrom('insert', 'put', 'put'), id, user: fc.record(fields) }),
+  fc.record({
+    type: fc.constantFrom('insert', 'put', 'put'),
+    id,
+    user: fc.record(fields, { requiredKeys: ['email', 'city', 'age'] }),
+  }),
   fc.record({ type: fc.constant('patch'), id, changes: fc.record(fields, { requiredKeys: [] }) }),
   fc.record({ type: fc.constant('delete'), id }),
   fc.record({ type: fc.constant('add'), by: fc.integer({ min: -3, max: 3 }) }),
@@ -49,16 +59,20 @@ const write = fc.oneof(
 const step = fc.record({
   at: fc.nat(2),
   upgrades: fc.nat(5).map((n) => n === 0),
+  /** The program drops this index, unless it declares it. */
+  drops: fc.option(fc.constantFrom('byCity', 'byTeam', 'byDecade'), { freq: 2 }),
   /** The program crashes after this many further calls, either before or after the next call takes effect. */
   crash: fc.option(fc.record({ calls: fc.nat(6), isAfter: fc.boolean() }), { freq: 2 }),
   writes: fc.array(write, { minLength: 1, maxLength: 3 }),
-  query: fc.record({ city, from: age }),
+  query: fc.record({ city, from: age, team }),
 });
 type Write = typeof write extends fc.Arbitrary<infer Value> ? Value : never;
 type Step = typeof step extends fc.Arbitrary<infer Value> ? Value : never;
 
 interface Model {
   users: Map<string, User>;
+  /** The ids of the users that the last declaration cannot read. */
+  unreadable: Set<string>;
   stock: number;
 }
 
@@ -68,7 +82,10 @@ function expected(before: Model, writes: readonly Write[]): Model | string[] {
   for (const each of writes) {
     if (each.type === 'add') {
       if ((model.stock += each.by) < 0) codes.push('OUT_OF_BOUNDS');
-    } else if (each.type === 'delete') model.users.delete(each.id);
+      continue;
+    }
+    if (model.unreadable.delete(each.id) && each.type === 'patch') codes.push('odd');
+    if (each.type === 'delete') model.users.delete(each.id);
     else {
       const old = model.users.get(each.id);
       const user = each.type === 'patch' ? old && { ...old, ...each.changes } : each.user;
@@ -131,6 +148,35 @@ class Program {
   }
 }
 
+/** Keeps a copy of the readable users. */
+class Follower {
+  readonly copy = new Map<string, User>();
+  #cursor: string | undefined;
+  #level = 0;
+  #stop = (): Promise<unknown> => Promise.resolve();
+
+  /** Continues at the cursor in a new program. After a migration it lists the users again, because that changes no stored record. */
+  async restart(level: number): Promise<void> {
+    await this.stop();
+    if (level !== this.#level) [this.#level, this.#cursor] = [level, void this.copy.clear()];
+    const db = await store.open(declarationAt(level), { changesKeptMs: 3_600_000 });
+    const feed = db.users.changes({ cursor: this.#cursor, onUnreadable: ({ id }) => this.copy.delete(id!) });
+    const following = (async () => {
+      for await (const change of feed) {
+        if (change.type === 'set') this.copy.set(change.id, change.record);
+        else if (change.type === 'delete') this.copy.delete(change.id);
+        else if (change.type === 'reset') this.copy.clear();
+        this.#cursor = change.cursor;
+      }
+    })();
+    this.#stop = () => Promise.all([feed.return(), following, db.close()]);
+  }
+
+  stop(): Promise<unknown> {
+    return this.#stop();
+  }
+}
+
 const seeds = Array.from({ length: process.env['KV_SOAK'] === undefined ? 6 : 20 }, (_, n) => n + 1);
 
 const title = 'the database behaves like a Map, with seed %i';
@@ -139,20 +185,42 @@ it.each(seeds.slice(1))(title, { tags: 'thorough' }, compareWithMap);
 
 async function compareWithMap(seed: number): Promise<void> {
   const programs = [new Program(), new Program(), new Program()];
-  let model: Model = { users: new Map(), stock: 0 };
+  let model: Model = { users: new Map(), unreadable: new Set(), stock: 0 };
   let newest = 0;
   const jobs: string[] = [];
-  const records = () => [...model.users].map(([id, user]) => ({ id, ...user })).sort((a, b) => (a.id < b.id ? -1 : 1));
+  const everyone = () => [...model.users].map(([id, user]) => ({ id, ...user })).sort((a, b) => (a.id < b.id ? -1 : 1));
+  const records = () => everyone().filter(({ id }) => !model.unreadable.has(id));
+  /** The indexes that were dropped since the last change of the version. */
+  const dropped = new Set<string>();
+  const follower = new Follower();
+  const expectCopy = () =>
+    expect.poll(() => follower.copy, { interval: 5 }).toEqual(new Map(records().map((user) => [user.id, user])));
+  await follower.restart(0);
   const steps = await fc.sample(fc.noBias(step), { seed, numRuns: 50 });
 
-  for (const [number, { upgrades, crash, writes, query, at }] of steps.entries()) {
+  for (const [number, { upgrades, drops, crash, writes, query, at }] of steps.entries()) {
     const program = programs[at]!;
     program.crash = crash && { ...crash };
     if (upgrades && program.level < 3) {
       program.restart(program.level < newest ? newest : (newest += 1));
       if (program.level === 3 && programs.filter(({ level }) => level === 3).length === 1) {
+        model.unreadable = new Set(
+          everyone()
+            .filter(isOdd)
+            .map(({ id }) => id),
+        );
         model.users = new Map([...model.users].map(([id, user]) => [id, older(user)]));
+        // An unreadable record would hold back an index that was never complete.
+        if (model.unreadable.size > 0) await (await store.open(declarationAt(2))).ready();
+        dropped.clear();
+        await follower.stop();
+        await program.run((db) => db.users.get('none'));
+        await follower.restart(3);
       }
+    }
+    if (drops !== null && newest < 3 && program.level < (drops === 'byDecade' ? 2 : 1)) {
+      await program.run((db) => db.dropIndex('users', drops));
+      dropped.add(drops);
     }
     const mayBeRefused = program.level < newest && newest >= 2;
 
@@ -169,15 +237,42 @@ async function compareWithMap(seed: number): Promise<void> {
       jobs.push(name);
     }
 
+    if (number % 10 === 4) await follower.restart(newest === 3 ? 3 : 0);
+    if (number % 10 === 9) await expectCopy();
+
     if (program.level === 0 || (newest === 3 && program.level < 3)) continue;
-    const found = await program.run((db) =>
-      Array.fromAsync(db.users.byCity.list(query.city, { range: { gte: query.from } })),
-    );
+    /** After a drop, the program may have to start again before it gets an answer. */
+    const ask = <Result>(index: string, work: (db: Database<Parts>) => Promise<Result>) =>
+      program.run(work).catch((error: Error & { code?: string }) => {
+        if (!dropped.has(index)) throw error;
+        expect(['OUTDATED', 'INDEX_NOT_READY'], name).toContain(error.code);
+        program.restart(newest);
+        return program.run(work);
+      });
+    const { items, unreadable = [] } = await ask('byTeam', (db) => db.users.byTeam.page(query.team));
+    const members = everyone().filter((user) => user.team === query.team);
+    expect([items, unreadable.sort()], name).toEqual([
+      members.filter(({ id }) => !model.unreadable.has(id)),
+      members.map(({ id }) => id).filter((id) => model.unreadable.has(id)),
+    ]);
+
+    const inCity = (db: Database<Parts>) =>
+      Array.fromAsync(db.users.byCity.list(query.city, { range: { gte: query.from } }));
+    if (model.unreadable.size > 0) {
+      expect(await outcomeOf(program.run(inCity)), name).toBe('INDEX_NOT_READY');
+      continue;
+    }
+    // The first call may join a pass that has met a record which is readable by now.
+    if (newest === 3) await program.run((db) => db.ready().catch(() => db.ready()));
     const matching = records().filter((user) => user.city === query.city && user.age >= query.from);
-    expect(found, name).toEqual(matching.sort((a, b) => a.age - b.age));
+    expect(await ask('byCity', inCity), name).toEqual(matching.sort((a, b) => a.age - b.age));
   }
 
   for (const program of programs) program.restart(newest);
+  await expectCopy();
+  await follower.stop();
+  const cleaner = await store.open(declarationAt(newest));
+  for (const id of model.unreadable) await cleaner.users.delete(id);
   const db = await store.open(declarationAt(newest));
   expect([await db.verify(), await Array.fromAsync(db.users.list()), await db.stock.get('tea')]).toEqual([
     [],

@@ -15,6 +15,8 @@ export const guardKey = (number: number): string => `~guard/${number}`;
 export const fillKey = (collection: string): string => `~fill/${collection}`;
 export const repairKey = (collection: string): string => `~repair/${collection}`;
 export const fillLockKey = (collection: string): string => `~fill-lock/${collection}`;
+export const removalLockKey = (collection: string): string => `~removal-lock/${collection}`;
+export const settingsLockKey = '~settings-lock';
 
 export function resultKey(idempotencyKey: string): string {
   checkId(idempotencyKey, 'an idempotencyKey');
@@ -35,6 +37,10 @@ export function idIn(key: string): string {
 
 /** The common prefix of all index keys of a collection. */
 export const entriesPrefixOf = (collection: string): string => `${collection}.`;
+
+/** The common prefix of the keys of one index. */
+export const indexPrefixOf = (collection: string, index: string, since: number): string =>
+  `${entriesPrefixOf(collection)}${index}.${since}/`;
 
 /** The entries and then the records of a collection are the keys between {@link entriesPrefixOf} and this one. */
 export const afterCollection = (collection: string): string => `${collection}0`;
@@ -66,7 +72,7 @@ export class IndexKeys {
     { since, unique, spread }: { since: number; unique: boolean; spread: boolean },
   ) {
     this.#name = `index ${name} of ${collection}`;
-    this.#prefix = `${entriesPrefixOf(collection)}${name}.${since}/`;
+    this.#prefix = indexPrefixOf(collection, name, since);
     this.#isUnique = unique;
     this.#isSpread = spread;
   }

@@ -35,7 +35,7 @@ export function toJson(value: unknown, path: readonly (string | number)[] = []):
   const json = {};
   for (const name of Object.keys(value)) {
     const field = value[name];
-    if (field !== undefined) setField(json, name.startsWith('$') ? `$${name}` : name, toJson(field, [...path, name]));
+    if (field !== undefined) setField(json, storedName(name), toJson(field, [...path, name]));
   }
   return json;
 }
@@ -80,6 +80,15 @@ export function fromJson(json: unknown): unknown {
   for (const name of Object.keys(json))
     setField(value, name.startsWith('$') ? name.slice(1) : name, fromJson(json[name]));
   return value;
+}
+
+/** Returns true if an object in the form of `toJson` has this field. */
+export function hasField(json: unknown, name: string): boolean {
+  return isFields(json) && Object.hasOwn(json, storedName(name));
+}
+
+function storedName(name: string): string {
+  return name.startsWith('$') ? `$${name}` : name;
 }
 
 /** Sets an own property of any name. A plain assignment to `__proto__` would change the prototype. */

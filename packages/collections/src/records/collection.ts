@@ -1,18 +1,21 @@
 /** Declares a collection, and implements its methods. */
 import type { SchemaInput } from '@kv/client-sdk';
-import { checkOptions, checkOptionsType, checkTtl, isId } from '../base/checks.ts';
+import { checkOptions, checkTtl, isId } from '../base/checks.ts';
 import { CollectionError } from '../base/errors.ts';
 import { newId } from '../base/ids.ts';
 import { idIn, keyOf, prefixOf } from '../format/keys.ts';
 import { type Fields, isFields } from '../format/values.ts';
 import type { Attempt, Expiry } from '../store/attempt.ts';
-import { allItems, type PageOptions, readPage, type Row } from '../store/pages.ts';
+import { allItems, readPage, type Row } from '../store/pages.ts';
 import type { OpenPart, Part } from '../store/part.ts';
 import type { AwaitSchema } from '../store/schema-limit.ts';
 import type { Store } from '../store/store.ts';
 import { transact } from '../store/transact.ts';
-import { declare, type Item, type Options, readDeclaration } from './declaration.ts';
+import { declare } from './catalog-entry.ts';
+import { type Item, type Options, readDeclaration } from './declaration.ts';
 import { accept, Draft } from './encoding.ts';
+import { Dropping } from './dropping.ts';
+import * as following from './following.ts';
 import { Backfill } from './backfill.ts';
 import { IndexSample } from './index-sample.ts';
 import { changesOf } from './changes.ts';
@@ -24,11 +27,13 @@ import type {
   Collection,
   CollectionInTransaction,
   CollectionOptions,
+  FeedCalls,
   Indexes,
   RecordCalls,
   RecordCallsInTransaction,
   RecordOf,
   RecordPage,
+  RecordPageOptions,
   RecordSchema,
   WriteOptions,
 } from './types.ts';
@@ -54,18 +59,22 @@ export function collection(schema: RecordSchema, options: object = {}): Part {
   const declared = readDeclaration(schema, options satisfies Options);
   return {
     declare: (name, stored) => declare(name, declared, stored?.kind === 'collection' ? stored : undefined),
-    open: (store, name) => open(store, new Table(name, declared)),
+    open: (store, name) => open(store, new Table(name, declared, store.catalog.state)),
   };
 }
 
 function open(store: Store, table: Table): OpenPart {
   const backfill = new Backfill(store, table);
+  const dropping = new Dropping(store, table);
   const sample = new IndexSample(store, table);
   const indexes = [...table.declared.indexes.keys()].map(
     (name) => [name, new IndexReader(store, table, backfill, sample, name)] as const,
   );
   return {
-    calls: { ...store.asCalls(callsOf(store, table, sample), ['list', 'watch']), ...Object.fromEntries(indexes) },
+    calls: {
+      ...store.asCalls(callsOf(store, table, sample), ['list', 'watch', 'changes']),
+      ...Object.fromEntries(indexes),
+    },
     within(attempt) {
       const lookups = indexes.map(([name, reader]) => {
         return [name, { get: (equal: unknown) => attempt.lookup(() => reader.getWithin(attempt, equal)) }] as const;
@@ -77,26 +86,33 @@ function open(store: Store, table: Table): OpenPart {
       table.checkDeclared(store.catalog.state);
     },
     repair: () => repair(store, table),
-    verify: () => verify(store, table),
-    ended: () => backfill.ended(),
+    async verify() {
+      // Entries of a dropped index would count as stray.
+      await dropping.removal.finish();
+      return await verify(store, table);
+    },
+    dropIndex: (index) => dropping.drop(index),
+    ended: () => Promise.all([backfill.ended(), dropping.removal.ended()]),
   };
 }
 
-function callsOf(store: Store, table: Table, sample: IndexSample): RecordCalls<Item, Fields> {
+function callsOf(store: Store, table: Table, sample: IndexSample): RecordCalls<Item, Fields> & FeedCalls<Item> {
   const { keyspace } = store;
   const { name } = table;
   const commit = <Result>(write: RecordWrite<Result>, awaitSchema: AwaitSchema): Promise<Result> =>
     transact(store, (attempt) => write(new RecordWriter(table, attempt, sample, awaitSchema)));
   const commitInOrder = <Result>(id: string, write: RecordWrite<Result>): Promise<Result> =>
     store.writeOrder.run(name, id, (awaitSchema) => commit(write, awaitSchema));
-  const page = async (options: PageOptions, skipped: Skipped): Promise<RecordPage<Item>> => {
+  const page = async (given: RecordPageOptions, skipped: Skipped): Promise<RecordPage<Item>> => {
+    checkOptions(given, ['order', 'limit', 'cursor', 'segment']);
+    const { segment, ...options } = given;
     const recordsOf = async ({ key, value }: Row): Promise<Item[]> =>
       await table.decode(idIn(key), value).then(
         (record) => [record],
         (error: unknown) => skipped.add(idIn(key), error),
       );
     const itemsOf = async (rows: Row[]): Promise<Item[]> => (await Promise.all(rows.map(recordsOf))).flat();
-    return skipped.in(await readPage(store, { prefix: prefixOf(name) }, options, itemsOf));
+    return skipped.in(await readPage(store, { prefix: prefixOf(name), segment }, options, itemsOf));
   };
   return {
     async get(id) {
@@ -126,22 +142,13 @@ function callsOf(store: Store, table: Table, sample: IndexSample): RecordCalls<I
     delete: (id) => commitInOrder(id, (writer) => writer.delete(id)),
     page: (options = {}) => page(options, Skipped.ofPage(store, table)),
     list(given = {}) {
-      checkOptions(given, ['order', 'onUnreadable']);
+      checkOptions(given, ['order', 'segment', 'onUnreadable']);
       const { onUnreadable, ...options } = given;
-      const skipped = Skipped.ofList(table, onUnreadable);
+      const skipped = Skipped.ofIterator('a list', table, onUnreadable);
       return allItems((cursor) => page({ ...options, cursor }, skipped()));
     },
-    watch(id, options = {}) {
-      checkOptionsType(options);
-      const entries = keyspace.watch(keyOf(name, id), options);
-      const records = (async function* () {
-        for await (const entry of entries) yield entry.found ? await table.decode(id, entry.value) : undefined;
-      })();
-      // End the watch first. Otherwise `return` would wait for the next state, which may never come.
-      const finish = records.return.bind(records);
-      records.return = (value) => entries.return().then(() => finish(value));
-      return records;
-    },
+    watch: (id, options = {}) => following.watch(store, table, id, options),
+    changes: (options = {}) => following.changes(store, table, options),
   };
 }
 

@@ -73,14 +73,14 @@ describe('a new index', () => {
 });
 
 describe('an old program', () => {
-  it('maintains a new index on fields, unless the record that it writes lacks one of those fields', async () => {
+  it('maintains a new index on fields, also if the record that it writes lacks an optional one', async () => {
     const old = await oldProgram(1);
     const db = await store.open(byCity);
     await db.ready();
     await old.users.put('new', { name: 'Ada', city: 'Rome' });
     await old.users.patch('u1000', { city: 'Rome' });
-    expect(await outcomeOf(old.users.put('other', { name: 'Grace' }))).toBe('OUTDATED');
-    expect(await Array.fromAsync(db.users.byCity.list('Rome'))).toHaveLength(2);
+    await old.users.put('other', { name: 'Grace' });
+    expect(await Array.fromAsync(db.users.byCity.list([]))).toHaveLength(2);
     expect(await db.verify()).toEqual([]);
   });
 

@@ -10,7 +10,7 @@ import { holderIn, idIn, IndexKeys, keyOf, prefixOf } from '../format/keys.ts';
 import type { CatalogIndex } from '../store/catalog.ts';
 import { readPage, type Row } from '../store/pages.ts';
 import type { Store } from '../store/store.ts';
-import { entriesIn, type Table } from './table.ts';
+import type { Table } from './table.ts';
 
 type Sampled = Pick<Row, 'key' | 'value'>;
 
@@ -60,12 +60,12 @@ export class IndexSample {
   }
 
   async #compare(): Promise<ReadonlySet<string>> {
-    const { name, declared } = this.#table;
-    const stored = this.#store.catalog.state.parts[name];
+    const table = this.#table;
+    const stored = table.ofOwnVersion(this.#store.catalog.state);
     const differing = new Set<string>();
-    if (stored?.kind !== 'collection' || stored.version !== declared.version) return differing;
+    if (stored === undefined) return differing;
     // Check only complete indexes. Filling an incomplete index gives each record the entry that this program computes.
-    const indexes = Object.entries(stored.indexes).filter(([index, { ready }]) => ready && declared.indexes.has(index));
+    const indexes = Object.entries(stored.indexes).filter(([index, each]) => each.ready && table.declares(index, each));
     if (indexes.length === 0) return differing;
     for (const row of await this.#records(indexes)) {
       for (const index of await this.#differingIn(row, indexes)) differing.add(index);
@@ -93,14 +93,13 @@ export class IndexSample {
     const table = this.#table;
     const computed = await table
       .decode(idIn(key), value)
-      .then((record) => indexes.map(([index, stored]) => table.entryKey(index, stored, record)))
+      .then((record) => indexes.map(([index, stored]) => table.entryKey(index, stored, record, value)))
       .catch(() => undefined);
     // An unreadable record says nothing about the indexes, and `repair` leaves its entries as they are.
     if (computed === undefined) return [];
     const differing: string[] = [];
     for (const [at, [index, stored]] of indexes.entries()) {
-      const [wanted, prefix] = [computed[at], new IndexKeys(table.name, index, stored).beginning([])];
-      const listed = entriesIn(value).find((entry) => entry.startsWith(prefix));
+      const [wanted, listed] = [computed[at], table.listedEntry(index, stored, value)];
       if (listed === wanted) continue;
       // After `repair`, a duplicate record has no entry, because the entry belongs to the other record.
       const mayBeDuplicate = stored.unique && listed === undefined && wanted !== undefined;

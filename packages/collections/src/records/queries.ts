@@ -1,6 +1,6 @@
 /** Finds records through an index. A scan is no snapshot, so each entry is compared with its record. */
 import { checkOptions } from '../base/checks.ts';
-import { CollectionError } from '../base/errors.ts';
+import { CollectionError, isCollectionError } from '../base/errors.ts';
 import { holderIn, IndexKeys, keyOf } from '../format/keys.ts';
 import type { Attempt } from '../store/attempt.ts';
 import type { CatalogIndex, CatalogState } from '../store/catalog.ts';
@@ -12,7 +12,6 @@ import type { IndexSample } from './index-sample.ts';
 import { Skipped } from './skipped.ts';
 import type { Table } from './table.ts';
 import type { ListOptions, QueryOptions, RecordPage } from './types.ts';
-import { RecordWriter } from './writes.ts';
 
 export class IndexReader {
   readonly #store: Store;
@@ -36,7 +35,7 @@ export class IndexReader {
   list(equal: unknown, given: ListOptions & QueryOptions<unknown> = {}): AsyncGenerator<Item, void> {
     checkOptions(given, ['order', 'range', 'onUnreadable']);
     const { onUnreadable, ...options } = given;
-    const skipped = Skipped.ofList(this.#table, onUnreadable);
+    const skipped = Skipped.ofIterator('a list', this.#table, onUnreadable);
     return allItems((cursor) => this.#page(equal, { ...options, cursor }, skipped()));
   }
 
@@ -53,8 +52,10 @@ export class IndexReader {
     const [index, key] = await this.#uniqueKey(equal);
     this.#checkServes(index, attempt.catalog());
     const id = holderIn((await attempt.read(key))?.value);
-    const record = id === undefined ? undefined : await new RecordWriter(this.#table, attempt).get(id);
-    return record && this.#table.entryKey(this.#name, index, record) === key ? record : undefined;
+    if (id === undefined) return undefined;
+    const found = await attempt.read(keyOf(this.#table.name, id));
+    const record = found && (await this.#table.decode(id, found.value));
+    return record && this.#table.entryKey(this.#name, index, record, found?.value) === key ? record : undefined;
   }
 
   async #page(equal: unknown, given: QueryOptions<unknown>, skipped: Skipped): Promise<RecordPage<Item>> {
@@ -68,7 +69,14 @@ export class IndexReader {
   /** @throws CollectionError INDEX_NOT_READY, OUTDATED */
   async #usable(): Promise<CatalogIndex> {
     const index = await this.#backfill.ready(this.#name);
-    await this.#sample.check(this.#name);
+    try {
+      await this.#sample.check(this.#name);
+    } catch (error) {
+      if (!isCollectionError(error, 'INDEX_NOT_READY')) throw error;
+      // A running pass corrects the entries of the records that earlier programs could not read.
+      await this.#backfill.pause();
+      await this.#sample.check(this.#name);
+    }
     return index;
   }
 
@@ -81,8 +89,8 @@ export class IndexReader {
   }
 
   /**
-   * Also reads a guard key, to notice a higher collection version or a restore. Either may have removed index entries
-   * before the scan reached them.
+   * Also reads a guard key, to notice a dropped index, a higher collection version or a restore. Each may have removed index
+   * entries before the scan reached them.
    * @param skipped takes the unreadable records. Without it, such a record fails the call.
    */
   async #recordsOf(
@@ -96,7 +104,7 @@ export class IndexReader {
       if (id === undefined || stored === undefined) return [];
       try {
         const record = await table.decode(id, stored);
-        return table.entryKey(this.#name, index, record) === key ? [record] : [];
+        return table.entryKey(this.#name, index, record, stored) === key ? [record] : [];
       } catch (error) {
         if (skipped === undefined) throw error;
         return skipped.add(id, error);
@@ -114,7 +122,7 @@ export class IndexReader {
   #checkServes({ since }: CatalogIndex, catalog: CatalogState): void {
     if (this.#backfill.complete(catalog, this.#name).since === since) return;
     const [collection, index] = [this.#table.name, this.#name];
-    const message = `index ${index} of ${collection} was restored during the query: repeat the query`;
+    const message = `index ${index} of ${collection} was replaced or restored during the query: repeat the query`;
     throw new CollectionError('INDEX_NOT_READY', message, { collection, index });
   }
 

@@ -38,12 +38,6 @@ describe('repair', () => {
     );
   });
 
-  it('also happens when a program declares a higher version', async () => {
-    await filled([...'abcd']);
-    await damage();
-    expect(await (await store.open({ users: collection(User, { ...options, version: 2 }) })).verify()).toEqual([]);
-  });
-
   it('names duplicates and unreadable records, and changes none of their fields', async () => {
     const db = await filled([...'ab']);
     await store.raw.delete(entryOf('a'));

@@ -1,7 +1,8 @@
 /** Rebuilds the index entries of a collection from its records. */
-import { repairKey } from '../format/keys.ts';
+import { afterCollection, entriesPrefixOf, fillLockKey, repairKey } from '../format/keys.ts';
 import type { RepairReport } from '../store/part.ts';
 import type { Store } from '../store/store.ts';
+import { mendFully } from './mending.ts';
 import { pass, underLock } from './pass.ts';
 import type { Table } from './table.ts';
 
@@ -12,15 +13,19 @@ const progressTtlMs = 86_400_000;
 export async function repair(store: Store, table: Table): Promise<RepairReport> {
   for (let repaired = 0; ;) {
     store.checkOpen();
-    const result = await underLock(store, table, (catalog, lost) => {
-      // An import gives the catalog another version, so progress that was imported does not count.
-      const settings = { key: repairKey(table.name), ttlMs: progressTtlMs, revision: catalog.version };
-      return pass(
-        store,
-        table,
-        { ...settings, target: table.in(catalog), maxObstacles: Infinity, wrapsAround: true },
-        lost,
-      );
+    const result = await underLock(store, fillLockKey(table.name), (catalog, lost) => {
+      const target = table.in(catalog);
+      table.checkDeclared(catalog);
+      return pass(store, lost, {
+        range: { gt: entriesPrefixOf(table.name), lt: afterCollection(table.name) },
+        mend: (row) => mendFully(store, table, target, row),
+        key: repairKey(table.name),
+        ttlMs: progressTtlMs,
+        // An import gives the catalog another version, so progress that was imported does not count.
+        revision: catalog.version,
+        maxObstacles: Infinity,
+        wrapsAround: true,
+      });
     });
     repaired += result.repaired;
     if (result.version === undefined) continue;

@@ -1,4 +1,4 @@
-/** Handles the unreadable records of a query. A page names them in its result. A list has no result, so by default it throws. */
+/** Handles the unreadable records of a query. A page names them in its result. A list or a feed has no result, so by default it throws. */
 import { checkType } from '../base/checks.ts';
 import { CollectionError, isCollectionError, messageOf, quote } from '../base/errors.ts';
 import type { Page } from '../store/pages.ts';
@@ -19,11 +19,15 @@ export class Skipped {
   }
 
   /** Returns a function that makes the handler of each page. @throws CollectionError INVALID_ARGUMENT */
-  static ofList({ name }: Table, onUnreadable: ListOptions['onUnreadable']): () => Skipped {
+  static ofIterator(
+    call: 'a list' | 'a feed',
+    { name }: Table,
+    onUnreadable: ListOptions['onUnreadable'],
+  ): () => Skipped {
     if (onUnreadable !== undefined) checkType('onUnreadable', onUnreadable, 'function');
     const onRecord = (id: string, cause: unknown): void => {
-      if (onUnreadable !== undefined) return onUnreadable(errorOf(`a list of ${name} has left out`, name, id, cause));
-      throw errorOf(`without the option onUnreadable, a list of ${name} cannot skip`, name, id, cause);
+      if (onUnreadable !== undefined) return onUnreadable(errorOf(`${call} of ${name} has left out`, name, id, cause));
+      throw errorOf(`without the option onUnreadable, ${call} of ${name} cannot skip`, name, id, cause);
     };
     return () => new Skipped(onRecord);
   }

@@ -1,5 +1,13 @@
 /** The calls of a collection, and how their types follow from its declaration. */
-import type { Remove, SchemaInput, SchemaOutput, StandardSchema, TemporalDuration, TemporalTime } from '@kv/client-sdk';
+import type {
+  Remove,
+  SchemaInput,
+  SchemaOutput,
+  Segment,
+  StandardSchema,
+  TemporalDuration,
+  TemporalTime,
+} from '@kv/client-sdk';
 import type { CollectionError } from '../base/errors.ts';
 import type { Range } from '../format/keys.ts';
 import type { IndexValue } from '../format/tuples.ts';
@@ -33,7 +41,7 @@ export interface CollectionOptions<Schema extends RecordSchema, Plain, Unique> {
   readonly unique?: Unique & Indexes<RecordOf<Schema>>;
   /** How long a record lives after `insert` or `put`, in milliseconds. Default: for ever. */
   readonly ttlMs?: number | TemporalDuration | undefined;
-  /** Default 1. Raise it to migrate records, or to change or remove an index. Programs with a lower one can then no longer write. */
+  /** Default 1. Raise it to migrate records, or to redefine an index. Programs with a lower one can then no longer write. */
   readonly version?: number | undefined;
   /** Converts a record of an earlier version whenever it is read. It must always give the same result. */
   readonly migrate?: ((stored: Readonly<Record<string, unknown>>, version: number) => SchemaInput<Schema>) | undefined;
@@ -53,6 +61,34 @@ export interface ListOptions extends Pick<PageOptions, 'order'> {
   /** Gets the error of each record that no longer fits the declaration, which the list then skips. Default: the list throws. */
   readonly onUnreadable?: ((error: CollectionError) => void) | undefined;
 }
+
+interface SegmentOptions {
+  /** Only one of `count` equal shares of the records, so that several workers can share them. `index` counts from 0. */
+  readonly segment?: Segment | undefined;
+}
+
+export interface RecordPageOptions extends PageOptions, SegmentOptions {}
+
+export interface ChangesOptions extends SegmentOptions {
+  /** The cursor of a change, from any process, with the same segment. Default: the present records are listed first. */
+  readonly cursor?: string | null | undefined;
+  /** `now` skips the listing, also after a `reset`. With a cursor, the feed continues there. */
+  readonly start?: 'now' | undefined;
+  readonly signal?: AbortSignal | undefined;
+  /** Gets a newer cursor while the feed has no change to give. Store it too. The feed waits for the returned promise. */
+  readonly onCursor?: ((cursor: string) => unknown) | undefined;
+  /** Gets the error of each record that no longer fits the declaration, which the feed then skips. Default: the feed throws. */
+  readonly onUnreadable?: ((error: CollectionError) => void) | undefined;
+}
+
+/** Store the `cursor` once the change is processed. A feed that starts from it continues after this change, or a little earlier. */
+export type RecordChange<Item> = { readonly cursor: string } & (
+  | { readonly type: 'set'; readonly id: string; readonly record: Item }
+  /** The record was deleted or has expired. */
+  | { readonly type: 'delete'; readonly id: string; readonly record?: undefined }
+  /** `synced`: a listing is complete. `reset`: changes may be missing, so all records are listed again. */
+  | { readonly type: 'synced' | 'reset'; readonly id?: undefined; readonly record?: undefined }
+);
 
 export interface RecordPage<Item> extends Page<Item> {
   /** The ids of the records that were left out because they no longer fit the declaration. Absent if there are none. */
@@ -123,11 +159,21 @@ export interface RecordCalls<Item, Input> {
   /** Removes the record, if there is one. */
   delete(id: string): Promise<void>;
   /** Returns a page of all records, in the order of their ids. */
-  page(options?: PageOptions): Promise<RecordPage<Item>>;
+  page(options?: RecordPageOptions): Promise<RecordPage<Item>>;
   /** Iterates over the records of all pages. */
-  list(options?: ListOptions): AsyncGenerator<Item, void>;
+  list(options?: ListOptions & SegmentOptions): AsyncGenerator<Item, void>;
   /** Iterates over the states of a record: the present one, and then newer ones. Yields undefined for an absent record. */
   watch(id: string, options?: { readonly signal?: AbortSignal | undefined }): AsyncGenerator<Item | undefined, void>;
+}
+
+/** An index may have the name of this method, and then hides it. */
+export interface FeedCalls<Item> {
+  /**
+   * Iterates over the changes of all records, in a database with `changesKeptMs`. Without a cursor it lists the present
+   * records first, and then says `synced`. A state of a record may be repeated.
+   * @throws during the iteration: CollectionError SCHEMA, OUTDATED; KvError CHANGES_NOT_KEPT, INVALID_CURSOR
+   */
+  changes(options?: ChangesOptions): AsyncGenerator<RecordChange<Item>, void>;
 }
 
 /** Writes take effect at the commit. If one of them fails, so does the transaction. */
@@ -137,9 +183,13 @@ export interface RecordCallsInTransaction<Item, Input> extends Pick<RecordCalls<
   delete(id: string): void;
 }
 
-export type Collection<Item, Input, Plain = unknown, Unique = unknown> = RecordCalls<Item, Input> & {
-  readonly [Name in keyof Plain]: Index<Item, ValuesOf<Item, Plain[Name]>>;
-} & { readonly [Name in keyof Unique]: UniqueIndex<Item, ValuesOf<Item, Unique[Name]>> };
+/** A type that allows any name declares none. */
+type NamesIn<Declared> = string extends keyof Declared ? never : keyof Declared;
+
+export type Collection<Item, Input, Plain = unknown, Unique = unknown> = RecordCalls<Item, Input> &
+  Omit<FeedCalls<Item>, NamesIn<Plain> | NamesIn<Unique>> & {
+    readonly [Name in keyof Plain]: Index<Item, ValuesOf<Item, Plain[Name]>>;
+  } & { readonly [Name in keyof Unique]: UniqueIndex<Item, ValuesOf<Item, Unique[Name]>> };
 
 /** A commit cannot check that a page is unchanged, so a transaction has only the lookups of unique indexes. */
 export type CollectionInTransaction<Item, Input, Unique = unknown> = RecordCallsInTransaction<Item, Input> & {

@@ -26,7 +26,7 @@ export async function verify(store: Store, table: Table): Promise<Problem[]> {
   const entriesOf = async (read: Read, stored: CatalogCollection, id: string): Promise<IndexEntry[] | undefined> => {
     try {
       const value = await read(keyOf(collection, id));
-      return value === undefined ? [] : table.entriesOf(stored, await table.decode(id, value));
+      return value === undefined ? [] : table.entriesOf(stored, await table.decode(id, value), value);
     } catch (error) {
       if (isKvError(error)) throw error;
       return undefined;

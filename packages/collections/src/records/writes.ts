@@ -79,18 +79,24 @@ export class RecordWriter {
   async delete(id: string): Promise<void> {
     const before = await this.#read(id);
     if (before === undefined) return;
-    this.#collection();
+    this.#table.forWritesIn(this.#attempt.catalog());
     for (const key of entriesIn(before.value)) await this.#removeEntry(key, id);
     this.#attempt.delete(keyOf(this.#table.name, id));
   }
 
-  /** Makes the index entries of the record match its fields. It reads each entry, so it also repairs damaged ones. */
-  async reindex(id: string): Promise<Reindexed> {
+  /**
+   * Makes the index entries of the record match its fields. It reads each entry, so it also repairs damaged ones.
+   * @param keepsForeign as in {@link Table.entriesOf}
+   */
+  async reindex(id: string, keepsForeign: boolean): Promise<Reindexed> {
     const [table, attempt, collection] = [this.#table, this.#attempt, this.#collection()];
     const before = await this.#read(id);
     if (before === undefined) return { repaired: 0, duplicates: [] };
-    const { version, fields, record } = await this.#settled(id, before);
-    const wanted = table.entriesOf(collection, record);
+    const read = await table.decode(id, before.value);
+    const asStored = table.entriesOf(collection, read, before.value, keepsForeign);
+    const settled = await this.#withDefaults(id, before, asStored);
+    const { version, fields } = settled ?? (before.value as StoredRecord);
+    const wanted = settled === undefined ? asStored : table.entriesOf(collection, settled.record, settled);
     const [entries, duplicates]: [string[], Reindexed['duplicates'][number][]] = [[], []];
     let repaired = 0;
     for (const key of entriesIn(before.value)) {
@@ -114,18 +120,18 @@ export class RecordWriter {
     return { repaired, duplicates };
   }
 
-  /** Removes an entry that its record does not match, and returns true if it did. An unreadable record keeps its entries. */
+  /** Removes an entry that its record does not match, and returns true if it did. An unreadable record keeps its entries, unless their index was dropped. */
   async removeIfStray(key: string): Promise<boolean> {
-    const [table, attempt, { indexes }] = [this.#table, this.#attempt, this.#collection()];
+    const [table, attempt, collection] = [this.#table, this.#attempt, this.#collection()];
     if ((await attempt.read(key)) === undefined) return false;
     const holder = await this.#holderOf(key);
     const found = holder === undefined ? undefined : await this.#read(holder);
     if (holder !== undefined && found !== undefined) {
       const [index, listed] = [indexIn(key), entriesIn(found.value)];
-      const stored = indexes[index];
+      const stored = table.indexOfEntry(collection, key);
       try {
         const record = stored && (await this.#awaitSchema(table.decode(holder, found.value)));
-        if (stored && record && table.entryKey(index, stored, record) === key) return false;
+        if (stored && record && table.entryKey(index, stored, record, found.value) === key) return false;
       } catch (error) {
         if (isCollectionError(error, 'OUTDATED') || isCollectionError(error, 'CONTENDED')) throw error;
         return false;
@@ -137,18 +143,17 @@ export class RecordWriter {
     return true;
   }
 
-  /** Returns the record as it is stored, but with its defaults if a new entry may depend on one. */
-  async #settled(id: string, { value }: Found): Promise<Encoded> {
+  /** Returns the record with its defaults if one of its new entries may depend on a default, or else undefined. */
+  async #withDefaults(id: string, { value }: Found, wanted: readonly IndexEntry[]): Promise<Encoded | undefined> {
     const [table, collection] = [this.#table, this.#collection()];
-    const [record, fields] = [await table.decode(id, value), table.fieldsOf(id, value)];
+    const fields = table.fieldsOf(id, value);
     const mayNeedDefault = ({ key, index }: IndexEntry): boolean =>
       !entriesIn(value).includes(key) &&
       (collection.indexes[index]?.fields?.some((field) => field !== 'id' && fields[field] === undefined) ?? true);
-    const unchanged = { ...(value as StoredRecord), record };
-    if (!table.entriesOf(collection, record).some(mayNeedDefault)) return unchanged;
+    if (!wanted.some(mayNeedDefault)) return undefined;
     const settled = await encodePatch(table, id, value, {});
     // Programs of an earlier version can read the record as long as its migration is not stored.
-    return differences(fromJson(settled.fields), fields).length > 0 ? settled : unchanged;
+    return differences(fromJson(settled.fields), fields).length > 0 ? settled : undefined;
   }
 
   #collection(): CatalogCollection {
@@ -165,9 +170,10 @@ export class RecordWriter {
 
   async #write(before: Found | undefined, encoded: Encoded, expiry: Expiry): Promise<void> {
     const { version, fields, record } = encoded;
-    const [table, attempt, collection, { id }] = [this.#table, this.#attempt, this.#collection(), record];
+    const [table, attempt, { id }] = [this.#table, this.#attempt, record];
+    const collection = table.forWritesIn(attempt.catalog());
     checkDefaults(encoded, `a record for ${table.name}`, { collection: table.name, id });
-    const wanted = table.entriesOf(collection, record);
+    const wanted = table.entriesOf(collection, record, encoded);
     const [old, entries] = [entriesIn(before?.value), wanted.map(({ key }) => key)];
     const keepsDeadline = before?.expiry.expiresAt === expiry.expiresAt && before?.expiry.ttlMs === expiry.ttlMs;
     for (const key of old) if (!entries.includes(key)) await this.#removeEntry(key, id);
@@ -175,11 +181,9 @@ export class RecordWriter {
       const isOld = old.includes(entry.key);
       if (isOld && keepsDeadline) continue;
       if (entry.isUnique && !isOld) await this.#sample?.check(entry.index);
-      const stored = collection.indexes[entry.index];
-      // Until the index is filled again, another record may hold the entry for its value from before the migration.
-      const isMigrating = stored?.ready === false && stored.since < collection.version;
-      if (entry.isUnique && isMigrating && (await this.#holderOf(entry.key)) !== id)
-        await this.removeIfStray(entry.key);
+      // Until the index is ready, another record may hold the entry for its value from before a migration.
+      const mayBeStale = entry.isUnique && collection.indexes[entry.index]?.ready === false;
+      if (mayBeStale && (await this.#holderOf(entry.key)) !== id) await this.removeIfStray(entry.key);
       if (entry.isUnique && !(isOld && (await this.#holderOf(entry.key)) === id)) await this.#claim(entry, id);
       attempt.set(entry.key, entryValueOf(id), expiry);
     }

@@ -18,25 +18,41 @@ export interface IndexShape {
 }
 
 export interface CatalogIndex extends IndexShape {
-  /** The version of the collection that added the index. Another index of the same name has other keys. */
+  /**
+   * The version of the collection that added the index, or a higher number if a dropped index had this name. So another
+   * index of the same name has other keys.
+   */
   readonly since: number;
   /** True once every record has its entry. */
   readonly ready: boolean;
+  /** The last version of the collection that found the index ready, and so only had to check it. */
+  readonly readyUntil?: number | undefined;
+  /**
+   * The fields to which the declaring schema gives no value if a record lacks them. It counts only for this version of the
+   * collection, because release 0.12.0 copies it when it raises the version.
+   */
+  readonly optional?: { readonly version: number; readonly fields: readonly string[] } | undefined;
+  /** The hash of the index's function, if a dropped index had this name. */
+  readonly source?: string | undefined;
 }
 
 export interface CatalogCollection {
   readonly kind: 'collection';
   readonly version: number;
   readonly indexes: Readonly<Record<string, CatalogIndex>>;
-  /** Rises with each change of the version or of the set of indexes. */
+  /** Rises with each higher version, and with each new index. */
   readonly revision: number;
   /** True once the entries of all records follow this revision. */
   readonly filled: boolean;
+  /** The last `since` of each name whose index was dropped. */
+  readonly dropped?: Readonly<Record<string, number>>;
+  /** True while entries of dropped indexes may be left. */
+  readonly removing?: boolean | undefined;
 }
 
 interface CatalogQueue {
   readonly kind: 'queue';
-  /** True if no program of 0.4.0 has opened the queue, so each job can be found without a scan. */
+  /** True if the queue has no jobs that release 0.4.0 placed, so each job can be found without a scan. */
   readonly tracked?: boolean;
 }
 
@@ -89,9 +105,9 @@ export class Catalog {
     return entry.found && entry.version === this.state.version ? this.state : await this.load();
   }
 
-  /** Stores the parts, unless the catalog has changed since `before`, or the key has another version. */
-  async changeIf(before: CatalogState, parts: CatalogParts, key: string, version: string): Promise<void> {
-    await this.#write(before, parts, false, this.#keyspace.atomic().check(key, version));
+  /** Stores the parts. Returns false if the catalog has changed since `before`, or the checked key has another version. */
+  changeIf(before: CatalogState, parts: CatalogParts, checked?: { key: string; version: string }): Promise<boolean> {
+    return this.#write(before, parts, false, checked && this.#keyspace.atomic().check(checked.key, checked.version));
   }
 
   /** Stores the parts that `next` returns, if they differ. It is called again after a conflict. */

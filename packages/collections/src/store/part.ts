@@ -16,6 +16,7 @@ export interface OpenPart<Calls = unknown, TransactionCalls = unknown> {
   ready?(): Promise<void>;
   verify?(): Promise<Problem[]>;
   repair?(): Promise<RepairReport>;
+  dropIndex?(index: string): Promise<boolean>;
   /** Resolves when its work in the background has ended. It is called after the store has closed. */
   ended?(): Promise<unknown>;
 }

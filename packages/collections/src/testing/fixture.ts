@@ -50,9 +50,7 @@ export function fixture(): Fixture {
     async backUp() {
       const copy = `${this.raw.name}-copy`;
       await kv.keyspaces.create(copy, { mode: 'strong' });
-      const entries = (await Array.fromAsync(this.raw.scan())).filter(
-        ({ key }) => !String(key).startsWith('~fill-lock/'),
-      );
+      const entries = (await Array.fromAsync(this.raw.scan())).filter(({ key }) => !/^~\w+-lock/.test(String(key)));
       await kv.keyspace(copy).setMany(entries.map(({ key, value }) => [key, value] as const));
       return () => kv.keyspaces.rename(copy, this.raw.name, { replace: true });
     },

@@ -1,6 +1,6 @@
 /**
  * One run of the scenario `collections`. Programs of a shop work while the nemesis injects faults. They crash, and some
- * return with more indexes. An operator may restore the database, and may repair its indexes.
+ * return with more indexes. An operator may restore the database, drop an index, and repair the indexes.
  * After the faults an auditor reads the database, and the workers must finish every job.
  */
 import { listenToNodes } from '../cluster/listen-to-nodes.ts';
@@ -19,7 +19,7 @@ import { World } from '../world/world.ts';
 import { copyName, shopName } from './declaration.ts';
 import { type Audit, Ledger } from './ledger.ts';
 import { Program, type ProgramDependencies } from './program.ts';
-import { damageAndRepair, makeCopy, restore } from './upkeep.ts';
+import { damageAndRepair, dropIndex, makeCopy, restore } from './upkeep.ts';
 
 const durationMs = 30_000;
 const meanLifeMs = 12_000;
@@ -125,6 +125,7 @@ export class ShopRun {
     const operator = this.#program('operator');
     try {
       if (this.#shared.restores) await restore(operator);
+      if (this.#random.fork('drop').chance(0.4)) await dropIndex(operator);
       if (repairs) await damageAndRepair(operator, ledger, random);
     } catch (error) {
       ledger.note({ check: 'shop-calls', message: `the operator got ${String(error)}` });

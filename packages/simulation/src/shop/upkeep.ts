@@ -1,4 +1,4 @@
-/** The operator of the shop, who restores its database or repairs its indexes while the programs work. */
+/** The operator of the shop, who restores its database, drops an index or repairs the indexes while the programs work. */
 import { type KvClient, KvError } from '@kv/client-sdk/core';
 import { CollectionError } from '@kv/collections';
 import type { SeededRandom } from '../world/kernel/seeded-random.ts';
@@ -18,6 +18,12 @@ export async function restore(operator: Program): Promise<void> {
   const { kv } = await operator.open(false);
   // If the copy's keyspace is gone, an earlier try has already renamed it.
   await operator.insist(() => unless('UNKNOWN_KEYSPACE', kv.keyspaces.rename(copyName, shopName, { replace: true })));
+}
+
+/** Drops an index that the new programs declare. They must go on writing, and each that starts declares the index again. */
+export async function dropIndex(operator: Program): Promise<void> {
+  const { db } = await operator.open(false);
+  await operator.insist(() => db.dropIndex('orders', 'byCustomer'));
 }
 
 /** Damages the indexes as an import would, and repairs them. The auditor later verifies them. */
