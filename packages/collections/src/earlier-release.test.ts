@@ -1,81 +1,88 @@
-/** Programs of release 0.4.0 and of this one share a database. testdata/release-0.4.0.mjs is the package of that release, bundled. */
-import { KvError } from '@kv/client-sdk';
+/** Programs of release 0.12.0 and of this one share a database. testdata/release-0.12.0.mjs is the package of that release, bundled. */
+// @module-tag thorough
 import { afterEach, expect, it } from 'vitest';
 import { z } from 'zod';
 import * as present from './index.ts';
-import { fixture, hooked, outcomeOf } from './testing/fixture.ts';
-import { gate, until } from './testing/time.ts';
+import { fixture, outcomeOf } from './testing/fixture.ts';
+import { until } from './testing/time.ts';
 
-const earlier = (await import(new URL('../testdata/release-0.4.0.mjs', import.meta.url).href)) as typeof present;
+const earlier = (await import(new URL('../testdata/release-0.12.0.mjs', import.meta.url).href)) as typeof present;
 const store = fixture();
-const hour = 3_600_000;
-const User = z.object({ email: z.string(), cents: z.string().transform(Number) });
-const declaredBy = ({ collection, queue }: typeof present, isIndexed = true) => ({
-  users: collection(User, { unique: (isIndexed ? { email: 'email' } : {}) as { email: 'email' } }),
-  mail: queue(z.string(), { backoffMs: [hour] }),
-});
+const User = z.object({ email: z.string(), city: z.string().optional() });
+const indexed = { unique: { email: 'email' }, indexes: { byCity: 'city' } } as const;
+const lean = { unique: indexed.unique };
 const opened: AsyncDisposable[] = [];
 afterEach(() => Promise.all(opened.splice(0).map((db) => db[Symbol.asyncDispose]())));
 
-async function openEarlier(isIndexed = true) {
-  const db = await earlier.openDatabase(store.kv, store.raw.name, declaredBy(earlier, isIndexed), {
-    onError: () => undefined,
-  });
+async function openEarlier<Parts extends present.Declaration>(parts: Parts) {
+  const db = await earlier.openDatabase(store.kv, store.raw.name, parts, { onError() {}, timeoutMs: 60_000 });
   opened.push(db);
   return db;
 }
 
-it('this release and 0.4.0 read, change and index the records of each other', async () => {
-  const [old, db] = [await openEarlier(), await store.open(declaredBy(present))];
-  await old.users.put('a', { email: 'a', cents: '1' });
-  await db.users.put('b', { email: 'b', cents: '2' });
+const idsOf = async (records: AsyncIterable<{ id: string }>) => (await Array.fromAsync(records)).map(({ id }) => id);
+
+it('this release and 0.12.0 read, change and index the records of each other, and run the jobs of each other', async () => {
+  const old = await openEarlier({ users: earlier.collection(User, indexed), mail: earlier.queue(z.string()) });
+  const db = await store.open({ users: present.collection(User, indexed), mail: present.queue(z.string()) });
+  await old.users.put('a', { email: 'a' });
+  await db.users.put('b', { email: 'b', city: 'Oslo' });
   await db.users.patch('a', { email: 'c' });
   await old.users.patch('b', { email: 'a' });
-  expect(await outcomeOf(old.users.insert({ email: 'c', cents: '3' }))).toBe('DUPLICATE');
+  expect(await outcomeOf(old.users.insert({ email: 'c' }))).toBe('DUPLICATE');
   expect(await Array.fromAsync(old.users.email.list([]))).toEqual(await Array.fromAsync(db.users.email.list([])));
   expect([await db.repair(), await old.verify()]).toEqual([{ repaired: 0, remaining: [] }, []]);
+  await db.mail.enqueue('job');
+  expect(await new Promise((resolve) => old.mail.work(resolve))).toBe('job');
 });
 
-it('0.4.0 completes an index that this release has begun to fill', async () => {
-  await (await openEarlier(false)).users.put('a', { email: 'a', cents: '1' });
-  const crashing = hooked(store.kv, (method, run) =>
-    method === 'scanPage' ? Promise.reject(new KvError('CLOSED', 'crashed')) : run(),
-  );
-  expect(await outcomeOf((await store.open(declaredBy(present), {}, crashing)).ready())).toBe('CLOSED');
-  expect(await (await openEarlier()).users.email.get('a')).toMatchObject({ id: 'a' });
+it.each([
+  ['0.12.0', true],
+  ['this release', false],
+])('an index that 0.12.0 declares again before its old entries are gone is exact, if %s fills it', async (_, isOld) => {
+  const declaration = { users: earlier.collection(User, indexed) };
+  const old = await openEarlier(declaration);
+  for (const id of 'abc') await old.users.put(id, { email: id, city: 'Oslo' });
+  const locks = [await store.raw.lock('~removal-lock/users'), await store.raw.lock('~fill-lock/users')];
+  const db = await store.open({ users: present.collection(User, lean) });
+  await db.dropIndex('users', 'byCity');
+  const refused = [old.users.byCity.page('Oslo'), old.users.put('d', { email: 'd' })];
+  expect(await Promise.all(refused.map(outcomeOf))).toEqual(['OUTDATED', 'OUTDATED']);
+  await db.users.patch('a', { city: 'Rome' });
+  await db.users.patch('b', { email: 'x' });
+  const restarted = await openEarlier(declaration);
+  if (!isOld) await restarted.close();
+  for (const lock of locks) await lock.release();
+  await (isOld ? restarted : await store.open({ users: present.collection(User, indexed) })).ready();
+  expect([await idsOf(old.users.byCity.list([])), await old.verify()]).toEqual([['b', 'c', 'a'], []]);
 });
 
-it('this release finds, counts, replaces and cancels the jobs of 0.4.0', async () => {
-  const [old, db] = [await openEarlier(), await store.open(declaredBy(present))];
-  for (const id of ['a', 'b/a', 'c {1}']) await old.mail.enqueue(id, { id, delayMs: hour });
-  expect([await db.mail.get('a'), await db.mail.stats()]).toMatchObject([{ job: 'a' }, { depth: 3 }]);
-  await db.transaction((tx) => (tx.mail.enqueue('new', { id: 'a', replace: true }), tx.mail.cancel('c {1}')));
-  await old.mail.enqueue('ignored', { id: 'a' });
-  expect(await new Promise((resolve) => old.mail.work(resolve))).toBe('new');
-  await old.close();
-  expect([await store.keys('mail/'), (await db.mail.stats()).depth]).toEqual([['mail/b/a'], 1]);
+it('this release completes the removal of an index after 0.12.0 has added another one', async () => {
+  await (await store.open({ users: present.collection(User, indexed) })).users.put('a', { email: 'a', city: 'Oslo' });
+  const locks = [await store.raw.lock('~removal-lock/users'), await store.raw.lock('~fill-lock/users')];
+  await (await store.open({ users: present.collection(User, lean) })).dropIndex('users', 'byCity');
+  const added = { ...lean, indexes: { byBoth: ['email', 'city'] } } as const;
+  await (await openEarlier({ users: earlier.collection(User, added) })).close();
+  for (const lock of locks) await lock.release();
+  await store.open({ users: present.collection(User, added) });
+  await until(async () => (await store.keys('users.byCity')).length === 0);
 });
 
-it('a job that a worker of 0.4.0 has moved is still found, and that worker does not touch its replacement', async () => {
-  const [old, db] = [await openEarlier(), await store.open(declaredBy(present))];
-  const [begun, ended] = [gate(), gate()];
-  old.mail.work((job) => (job === 'fails' ? Promise.reject(new Error('no')) : (begun.open(), ended.opened)));
-  await db.mail.enqueue('fails', { id: 'a' });
-  await until(async () => Number((await db.mail.get('a'))?.dueAt) > Date.now());
-  await db.mail.enqueue('runs', { id: 'a', replace: true });
-  await begun.opened;
-  await db.mail.enqueue('last', { id: 'a', replace: true, delayMs: hour });
-  ended.open();
-  await old.close();
-  expect([await db.mail.get('a'), await db.mail.stats()]).toMatchObject([{ job: 'last' }, { depth: 1 }]);
+it('a field no longer counts as optional after 0.12.0 has raised the version', async () => {
+  await store.open({ users: present.collection(User, indexed) });
+  const WithDefault = User.extend({ city: z.string().default('Oslo') });
+  await (await openEarlier({ users: earlier.collection(WithDefault, { ...indexed, version: 2 }) })).ready();
+  const db = await store.open({ users: present.collection(User, { ...lean, version: 2 }) });
+  expect(await outcomeOf(db.users.put('a', { email: 'a' }))).toBe('OUTDATED');
 });
 
-it('this release finds, replaces and cancels the jobs whose ids 0.4.0 has generated', async () => {
-  const [db, old] = [await store.open(declaredBy(present)), await openEarlier()];
-  const [a, b] = [await old.mail.enqueue('a', { delayMs: hour }), await old.mail.enqueue('b', { delayMs: hour })];
-  expect(await db.mail.get(a)).toMatchObject({ job: 'a' });
-  const later = await store.open(declaredBy(present));
-  await later.mail.enqueue('new', { id: a, replace: true });
-  expect([await later.mail.cancel(b), await db.mail.get(a)]).toMatchObject([true, { job: 'new' }]);
-  expect(await store.keys('mail.due')).toHaveLength(1);
+it('this release completes an index whose check 0.12.0 has given up at an unreadable record', async () => {
+  const first = await openEarlier({ users: earlier.collection(User, { indexes: { byEmail: 'email' } }) });
+  await first.users.put('a', { email: 'a', city: 'Oslo' });
+  await first.users.put('odd', { email: 'odd' });
+  const [Strict, options] = [User.required(), { indexes: { byEmail: 'email' }, version: 2 } as const];
+  const old = await openEarlier({ users: earlier.collection(Strict, options) });
+  expect(await outcomeOf(old.users.byEmail.page('a'))).toBe('INDEX_NOT_READY');
+  const db = await store.open({ users: present.collection(Strict, options) });
+  expect([await idsOf(db.users.byEmail.list('a')), await idsOf(old.users.byEmail.list('a'))]).toEqual([['a'], ['a']]);
 });

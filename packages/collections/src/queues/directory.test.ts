@@ -1,6 +1,7 @@
 import { expect, it } from 'vitest';
 import { z } from 'zod';
 import { newId } from '../base/ids.ts';
+import { jobKey } from '../format/keys.ts';
 import { queue } from '../index.ts';
 import { fixture, hooked, outcomeOf } from '../testing/fixture.ts';
 import { portsAt, until } from '../testing/time.ts';
@@ -107,4 +108,24 @@ it('a job whose caller chose a UUID of version 7 as its id uses only two keys of
   const ids = Array.from({ length: 62 }, () => newId(portsAt(now)));
   await db.transaction((tx) => ids.map((id) => tx.mail.enqueue('job', { id })));
   expect(await db.mail.stats()).toMatchObject({ depth: 62 });
+});
+
+it('the stored jobs of release 0.4.0 are found, replaced and cancelled', async () => {
+  await store.kv.keyspaces.create(store.raw.name, { mode: 'strong' });
+  const generated = newId(portsAt(now - hour));
+  const placed = (id: string, named: boolean) =>
+    [jobKey('mail', 3, now + hour, id), { id, job: 'old', named, attempts: 0, failures: 0, leasedUntil: 0 }] as const;
+  await store.raw.setMany([
+    ['~catalog', { format: 1, revision: 1, parts: { mail: { kind: 'queue' } } }],
+    ['mail/named', true],
+    ['mail/moved', { shard: 0, dueAt: now }],
+    ...[placed('named', true), placed('moved', true), placed(generated, false)],
+  ]);
+  const db = await open();
+  for (const id of ['named', 'moved', generated]) {
+    expect(await db.mail.get(id)).toMatchObject({ job: 'old' });
+    await db.mail.enqueue('new', { id, replace: true });
+    expect([(await db.mail.get(id))?.job, await db.mail.cancel(id)]).toEqual(['new', true]);
+  }
+  expect([await store.keys('mail.due'), await store.keys('mail/')]).toEqual([[], []]);
 });

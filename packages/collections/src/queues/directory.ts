@@ -1,7 +1,7 @@
 /**
  * Finds a job by its id. A job that is `named` has a reservation, which says where the job is. Any other job is where it
  * was enqueued, and its id has its due time and its shard; if it moves, it gets a pointer.
- * Release 0.4.0 follows none of these rules, so only a scan finds the jobs that it has placed.
+ * Stored jobs of release 0.4.0 follow none of these rules, so only a scan finds them.
  */
 import { newId, timeInId } from '../base/ids.ts';
 import { idOfJob, jobKey, keyOf, pointersOf, shardCount, shardPrefixOf } from '../format/keys.ts';
@@ -18,7 +18,7 @@ export interface Place {
   readonly dueAt: number;
 }
 
-/** Release 0.4.0 stores `true`, and its workers move a job without changing the reservation. */
+/** For a job of release 0.4.0 it is `true`, or a place that the job has left. */
 type Reservation = Place | true;
 
 /**
@@ -86,8 +86,8 @@ export class Directory {
     attempt.delete(keyOf(pointersOf(this.#queue), id));
   }
 
-  /** Returns true if no program of 0.4.0 has ever opened the queue. */
-  isTracked({ parts }: CatalogState): boolean {
+  /** Returns true if the queue can have no jobs of release 0.4.0. */
+  #isTracked({ parts }: CatalogState): boolean {
     const part = parts[this.#queue];
     return part?.kind === 'queue' && part.tracked === true;
   }
@@ -110,7 +110,7 @@ export class Directory {
       if (first === undefined) return undefined;
       const pointer = (await attempt.read(keyOf(pointersOf(this.#queue), id)))?.value as Place | undefined;
       job = await atPlace(pointer ?? first);
-      if (job !== undefined || this.isTracked(attempt.catalog())) return job;
+      if (job !== undefined || this.#isTracked(attempt.catalog())) return job;
     } else if (reservation !== true) {
       job = await atPlace(reservation);
       // If the job has moved or ended since the reservation was read, the transaction runs again anyway.

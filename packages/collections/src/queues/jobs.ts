@@ -216,13 +216,9 @@ export class Jobs<Job> {
     return { shard: lane % shardCount, dueAt: this.#now() + delayMs };
   }
 
-  /**
-   * Moves a job, and adds a pointer if its id is generated. A queue that release 0.4.0 has opened gets no pointers,
-   * because that release never removes them.
-   */
+  /** Moves a job, and adds a pointer if its id is generated. */
   #move(attempt: Attempt, stored: StoredJob, delayMs: number): Promise<void> {
-    const needsPointer = !stored.named && this.#directory.isTracked(this.#store.catalog.state);
-    return this.#put(attempt, needsPointer ? { ...stored, moved: true } : stored, this.#placeAfter(attempt, delayMs));
+    return this.#put(attempt, stored.named ? stored : { ...stored, moved: true }, this.#placeAfter(attempt, delayMs));
   }
 
   #put(attempt: Attempt, stored: StoredJob, place: Place): Promise<void> {

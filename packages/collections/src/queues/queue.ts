@@ -83,7 +83,7 @@ export function queue<Schema extends StandardSchema>(
     timeoutMs: timeoutMs === undefined ? undefined : checkDuration('timeoutMs', timeoutMs, 1, maxDelayMs),
   };
   return {
-    // Release 0.4.0 removes `tracked` when it opens the queue, and it stays removed.
+    // A stored queue without `tracked` may still have jobs of release 0.4.0.
     declare: (_, stored) => (stored?.kind === 'queue' ? stored : { kind: 'queue', tracked: true }),
     open: (store, name) => open(store, new Jobs(store, name, schema), settings),
   };

@@ -1,7 +1,4 @@
-/**
- * Measures a queue with a bounded number of reads. A stored count would cost each job two more writes, and programs of
- * release 0.4.0 would not keep it.
- */
+/** Measures a queue with a bounded number of reads. A stored count would cost each job two more writes. */
 import { randomBelow } from '../base/ports.ts';
 import { dueAtIn, jobKey, type Range, shardCount, shardPrefixOf } from '../format/keys.ts';
 import { allRows, readPage } from '../store/pages.ts';
