@@ -82,6 +82,29 @@ describe.each(keyspaces)('in the keyspace %s', (name) => {
     },
   );
 
+  it('changes and watches return the same with compression, in under half of the bytes', async () => {
+    const copy = `${name}-feed`;
+    const kind = { strong: { mode: 'strong' }, siblings: { conflict: 'siblings' } } as const;
+    await plain.keyspaces.create(copy, { ...kind[name as keyof typeof kind], changesKeptMs: 60_000 });
+    const values = compressed.keyspace<string>(copy);
+    let cursor: string | undefined;
+    for await ({ cursor } of values.changes()) break;
+    await plain.keyspace(copy).setMany(keys.map((key) => [key, textOf(key)] as const));
+    const follow = async (from: string | undefined) => {
+      const missing = new Set(keys);
+      for await (const change of values.changes({ cursor: from })) {
+        if (change.type === 'set')
+          expect([change.value, change.length]).toEqual([textOf(change.key as string), 20_000]);
+        if (missing.delete(change.key as string) && missing.size === 0) return;
+      }
+    };
+    const watch = async (key: string) => {
+      for await (const entry of values.watch(key)) return expect(entry).toMatchObject({ value: textOf(key) });
+    };
+    for (const read of [() => follow(undefined), () => follow(cursor), () => Promise.all(keys.map(watch))])
+      expect(await growthOf(toClients, read)).toBeLessThan(plainBytes / 2);
+  });
+
   it('the metric of the keyspace counts uncompressed bytes', async () => {
     const sample = new RegExp(`^kv_keyspace_bytes_total\\{keyspace="${name}"`);
     for (const read of Object.values(reads))

@@ -167,6 +167,7 @@ export type {
   KeyPoll,
   KeySignal,
   KeyState,
+  PackedState,
   PollReply,
   ReadState,
   RefusedKey,

@@ -10,6 +10,7 @@ import { followBackup } from '../backup-follower.ts';
 import { kvScript } from '../bundled-command.ts';
 import { kinds, MixedLoad } from '../load/mixed-load.ts';
 import { makeTemporaryFolder } from '../temporary-folder.ts';
+import { startMirrors } from './mirrors.ts';
 import { expectCallsWithoutLocksWork, expectOtherCallsWork } from './other-calls.ts';
 import { install, lastRelease, presentProgram, unpackRelease } from './release.ts';
 
@@ -31,6 +32,7 @@ it('upgrades the last release under load, rolls a node back midway, and no call 
     { name: 'present', client: now },
   ]);
   await load.start();
+  await using mirrors = await startMirrors([now, before]);
   await using followed = await follow(release.command, url, join(folder.path, 'backups'));
 
   const expectClientsWork = async (): Promise<void> => {
@@ -40,6 +42,7 @@ it('upgrades the last release under load, rolls a node back midway, and no call 
   };
   const restartAs = async (number: number, wanted: string): Promise<void> => {
     await install(wanted, program);
+    await mirrors.write();
     await cluster.node(number).restart();
     await cluster.waitReady();
     await expectClientsWork();
@@ -48,6 +51,7 @@ it('upgrades the last release under load, rolls a node back midway, and no call 
   for (const number of [1, 2]) await restartAs(number, presentProgram);
   await restartAs(1, release.program);
   for (const number of [1, 3]) await restartAs(number, presentProgram);
+  await mirrors.expectComplete();
   await load.stop();
   await load.readBack();
   await followed.restore();

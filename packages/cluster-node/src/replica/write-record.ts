@@ -1,7 +1,7 @@
 /** Writes a record, updates the hash tree and the deletion tracking of its range, and tells its watchers. */
 import { compareKeys } from '@kv/anti-entropy';
 import type { ApplyOptions, Decide, Offered, StorageEngine } from '@kv/lsm-storage/core';
-import type { Refusal } from '@kv/wire';
+import type { KeySignal, Refusal } from '@kv/wire';
 import type { Uses } from '../base/basics.ts';
 import { partitioningOf } from '../base/partitioning.ts';
 import type { RecordKey } from '../base/range.ts';
@@ -83,6 +83,7 @@ export class TrackedWrite {
   #addedPromises = 0;
   /** The position of the write's entry in the journal, or 0. */
   #position = 0;
+  #signal: KeySignal | undefined;
 
   constructor(parts: WriterParts, records: RangeRecords, requested: RecordKey) {
     const partitioning = partitioningOf(parts.topology().state);
@@ -114,6 +115,7 @@ export class TrackedWrite {
       const hasValue = after !== undefined && records.hasValue(next);
       this.#change = { before, after, hadValue, hasValue };
       this.#note = this.#tree?.writing(this.#recordKey.key, before, hadValue) ?? false;
+      this.#signal = after && this.journal && signalOf(this.#recordKey.key, records, next, current);
       if (hasValue && !hadValue) this.#parts.sizes?.created(this.#recordKey, next, value);
       this.#indexChange = this.deadlines?.change(
         records,
@@ -130,8 +132,8 @@ export class TrackedWrite {
   }
 
   /** Returns the entries to log with the record. Promises and purges get none in the journal: they change nothing that a reader sees. */
-  loggedEntries(meta: Uint8Array): readonly LoggedEntry[] {
-    const entry = this.#change?.after && this.journal?.append(signalOf(this.#recordKey.key, this.#records, meta));
+  loggedEntries(): readonly LoggedEntry[] {
+    const entry = this.#signal && this.journal?.append(this.#signal);
     this.#position = entry?.position ?? 0;
     const ofIndex = this.#indexChange?.entries ?? [];
     return entry ? [entry, ...ofIndex] : ofIndex;
@@ -187,7 +189,7 @@ export function writeRecord(
     deadlineMs: read.deadlineMs,
     flow: read.flow,
     background: read.background,
-    alongside: (meta: Uint8Array) => write.loggedEntries(meta),
+    alongside: () => write.loggedEntries(),
   };
   parts.engine.apply(write.storageKey, offer, decideAndNote, options ?? read).then(applied, notApplied);
 }

@@ -69,8 +69,8 @@ export class TestMirror {
   /** Polls until a poll times out without new changes. */
   async catchUp(at: TestMember): Promise<this> {
     for (;;) {
-      const { watcher, states } = await this.poll(at);
-      if (watcher !== 0 && states.length === 0) return this;
+      const { watcher, states, event } = await this.poll(at);
+      if (watcher !== 0 && states.length === 0 && event === undefined) return this;
     }
   }
 }

@@ -28,7 +28,7 @@ export async function start({
     defaultKeyspace: { changesKeptMs: 3_600_000, sloppy: false, ...defaultKeyspace },
     strategies: { ...strategies, engine },
     // Repair would hide a missed entry.
-    options: { repairIntervalMs: 3_600_000 },
+    options: { repairIntervalMs: 3_600_000, ...settings.options },
   });
   [a, b, c] = cluster.members as [TestMember, TestMember, TestMember];
   await cluster.elapse(1000);
@@ -72,6 +72,28 @@ export async function leave(members: readonly TestMember[], mirror?: TestMirror)
   for (const member of members) await cluster.kill(member);
   await cluster.elapseUntil(() =>
     cluster.members.every(({ node }) => (node ?? nodeOf(a)).topology.epoch === nodeOf(a).topology.epoch),
+  );
+}
+
+/** Kills a node, removes or replaces it, and waits until its replicas are refilled. `mirror` keeps polling until the removal. */
+export async function remove(
+  dead: TestMember,
+  { mirror, isReplaced, acceptDataLoss }: { mirror?: TestMirror; isReplaced?: boolean; acceptDataLoss?: boolean } = {},
+) {
+  const name = nameOf(dead);
+  if (dead.node !== undefined) await cluster.kill(dead);
+  const living = cluster.members.filter(({ node }) => node !== undefined).map(nodeOf);
+  const isDown = () => living.every((node) => node.status().members.some(({ state }) => state === 'down'));
+  while (mirror !== undefined && !isDown()) await mirror.poll(a);
+  await cluster.elapseUntil(isDown);
+  if (isReplaced === true) await cluster.addMember({ instead: name });
+  else
+    expect(await cluster.changeMembers(a, { kind: 'remove', name, acceptDataLoss })).toHaveProperty(
+      'outcome',
+      'changed',
+    );
+  await cluster.elapseUntil(
+    () => isStill() && living.every(({ topology }) => topology.epoch === nodeOf(a).topology.epoch),
   );
 }
 

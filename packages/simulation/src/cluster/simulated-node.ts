@@ -319,7 +319,7 @@ export class SimulatedNode {
               left();
             });
           const request = this.config.replacements.clientRequest?.(asked, node) ?? asked;
-          node.serve(request, reply, client, undefined, hello.codecs);
+          node.serve(request, reply, client, undefined, hello.codecs, hello.highestProtocol);
         }
       },
       linkLost: (address) => {

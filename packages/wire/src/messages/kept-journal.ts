@@ -39,7 +39,6 @@ export interface KeptJournalRead {
   readonly after: JournalPosition;
   /** See `TaggedPlace.afterEpoch`. */
   readonly afterEpoch?: number;
-  /** Only for a member of release 12 or later. */
   readonly segment?: Segment;
 }
 

@@ -16,6 +16,8 @@ import {
   keyState,
   maxPollItems,
   maxPollKeys,
+  type PackedState,
+  packedStates,
   pollKeys,
   type PollReply,
   pollReply,
@@ -29,12 +31,12 @@ export interface Changes {
   /** The `watcher` and `sent` of the last reply, or 0. They let the node continue without starting from the cursor again. */
   readonly watcher: number;
   readonly received: number;
-  /** Keys whose values should have expired. They are read again. */
+  /** Keys whose values should have expired. They are read again. Only clients before release 13 name any. */
   readonly expired: readonly Uint8Array[];
   readonly waitMs: number;
   /** If true, the reply may include {@link ChangesReply.unreadable}. */
   readonly wantsUnreadable?: boolean;
-  /** Only for a node of release 12 or later, and only after `wantsUnreadable`. It asks for {@link ChangesReply.details}. */
+  /** Only after `wantsUnreadable`. It asks for {@link ChangesReply.details}. */
   readonly options?: FeedOptions;
 }
 
@@ -48,8 +50,8 @@ export interface FeedOptions {
 
 export interface ChangesDetails {
   /**
-   * The feed reports the expiry of every value whose deadline is not before this time, in milliseconds since 1970. Absent while a node
-   * of an earlier release runs.
+   * The feed reports the expiry of every value whose deadline is not before this time, in milliseconds since 1970. A node
+   * of release 12 omits it beside an earlier one.
    */
   readonly expiriesFromMs?: number;
   /** True while the node collects the deadlines of older values. Until then, it reports their expiries late. */
@@ -60,8 +62,13 @@ export interface ChangesDetails {
 
 export interface ChangesReply extends PollReply {
   readonly type: 'changes-reply';
+  /** The request's `received`, plus the changes in this reply. It limits the size of the next reply. */
+  readonly sent: number;
   readonly states: readonly KeyState[];
-  /** The event that follows the states. `reset`: changes may be missing, and a listing begins. `synced`: a listing has ended. */
+  /**
+   * The event that follows the states. `reset`: changes may be missing. A listing begins, unless the feed starts now.
+   * `synced`: a listing has ended.
+   */
   readonly event?: 'reset' | 'synced';
   /** The position after the states and the event. Absent if the request had none and the node is stalled. */
   readonly cursor?: Uint8Array;
@@ -70,6 +77,8 @@ export interface ChangesReply extends PollReply {
   /** A key that the node cannot read. The cursor cannot advance past it, so another node would repeat all changes since then. */
   readonly unreadable?: Uint8Array;
   readonly details?: ChangesDetails;
+  /** Requires `details`, which precedes it in the frame. */
+  readonly packed?: readonly PackedState[];
 }
 
 /** A place in one member's journal of a keyspace. */
@@ -95,7 +104,7 @@ export interface JournalRead {
   readonly advances?: boolean;
   /** The read may skip the entries that the node logged up to this epoch. Requires `advances`, which precedes it in the frame. */
   readonly afterEpoch?: number;
-  /** Requires `advances`, which precedes it in the frame, and a node of release 12 or later. */
+  /** Requires `advances`, which precedes it in the frame. */
   readonly segment?: Segment;
 }
 
@@ -109,8 +118,9 @@ export interface JournalReply {
   readonly entries: readonly JournalEntry[];
   /** Where the next read continues. Absent if entries after the requested position are gone. */
   readonly through?: JournalPosition;
-  /** Only for a member of release 12 or later. */
   readonly expiries?: LoggedExpiries;
+  /** After a gap: the position from which the entries are complete again. Requires `expiries`, and a member of release 13 or later. */
+  readonly oldest?: JournalPosition;
 }
 
 /** Times are in milliseconds since 1970. */
@@ -162,7 +172,8 @@ export const keyspaceJournals: Layout<readonly KeyspaceJournal[]> = list(
 
 const prefix = shortBytes(0, maxKeyBytes);
 const cursor = optional(shortBytes(1, 0xffff));
-const place = optional(struct<JournalPosition>({ journal: u32, position: u64 }));
+const position = struct<JournalPosition>({ journal: u32, position: u64 });
+const place = optional(position);
 const event = optional(choice<NonNullable<ChangesReply['event']>>({ reset: 1, synced: 2 }));
 const states = list(struct<KeyState>(keyState), maxPollItems);
 const entries = list(struct<JournalEntry>({ position: u64, ...keySignal }), maxPollItems);
@@ -202,6 +213,7 @@ export const changesMessages: MessageLayouts<ChangesMessage> = {
         stalled: boolean,
         unreadable: trailing(prefix),
         details: trailing(details),
+        packed: packedStates,
       },
       'unreadable',
       new Uint8Array(0),
@@ -228,7 +240,7 @@ export const journalMessages: MessageLayouts<JournalMessage> = {
       2 ** 48 - 1,
     ),
   ],
-  'journal-reply': [147, { entries, through: place, expiries: trailing(expiries) }],
+  'journal-reply': [147, { entries, through: place, expiries: trailing(expiries), oldest: trailing(position) }],
   'replica-read-many': [148, { want, keys: pollKeys }],
   'replica-read-many-reply': [149, { records }],
 };

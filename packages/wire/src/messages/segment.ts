@@ -13,8 +13,6 @@ export interface Segment {
 }
 
 export const maxSegments = 1024;
-/** The first release that knows segments and the other options of a feed, and that logs expiries. */
-export const segmentsRelease = 12;
 
 export function isSegment({ index, count }: Segment): boolean {
   return Number.isInteger(index) && Number.isInteger(count) && index >= 0 && index < count && count <= maxSegments;

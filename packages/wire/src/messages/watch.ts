@@ -4,10 +4,10 @@
  */
 import { type Receipt, sameVersion, type Version } from '@kv/quorum';
 import { longBytes, shortBytes, text } from '../layout/byte-strings.ts';
-import { type Fields, list, type MessageLayouts, optional, struct } from '../layout/composites.ts';
+import { type Fields, list, type MessageLayouts, optional, struct, trailing } from '../layout/composites.ts';
 import { contentType, key, version } from '../layout/fields.ts';
 import type { Layout } from '../layout/layout.ts';
-import { boolean, u16, u48 } from '../layout/scalars.ts';
+import { boolean, u8, u16, u32, u48 } from '../layout/scalars.ts';
 import { receipt } from './receipt.ts';
 import { maxContextBytes } from './sibling-context.ts';
 
@@ -15,6 +15,9 @@ import { maxContextBytes } from './sibling-context.ts';
 export const maxPollKeys = 256;
 /** The most states, signals or journal entries in one reply. */
 export const maxPollItems = 1024;
+
+/** The first release whose clients accept {@link PackedState}, and whose nodes accept `JournalReply.oldest`. */
+export const packedStatesRelease = 13;
 
 /** Changes the keys that a watcher watches, and asks for their new states. */
 export interface KeyPoll {
@@ -43,7 +46,7 @@ export interface WatchedValue {
   readonly contentType: string;
   /** The expiry time, in milliseconds since 1970. */
   readonly deadline?: number;
-  /** The uncompressed bytes of the value. */
+  /** The bytes of the value. They are uncompressed, unless the reply has a {@link PackedState} for them. */
   readonly value: Uint8Array;
 }
 
@@ -56,6 +59,14 @@ export interface KeyState {
   readonly version?: Version;
   /** Present in a keyspace with siblings. */
   readonly context?: Uint8Array;
+}
+
+/** Says that the only value of a state is compressed. A client gets this only for a codec that its hello names. */
+export interface PackedState {
+  /** The index of the state in its reply. */
+  readonly at: number;
+  readonly codec: number;
+  readonly rawLength: number;
 }
 
 export interface ReadState extends KeyState {
@@ -79,6 +90,7 @@ export interface WatchReply extends PollReply {
   readonly refused: readonly RefusedKey[];
   /** True if the node cannot read some key now. Another node may be able to. */
   readonly stalled: boolean;
+  readonly packed?: readonly PackedState[];
 }
 
 /** An owner's report that a key may have changed. */
@@ -132,6 +144,9 @@ export const keyState: Fields<KeyState> = {
   version: optional(version),
   context: optional(shortBytes(1, maxContextBytes)),
 };
+export const packedStates: Layout<readonly PackedState[] | undefined> = trailing(
+  list(struct<PackedState>({ at: u16, codec: u8, rawLength: u32 }), maxPollItems),
+);
 
 const keyPoll = { watcher: u48, sequence: u48, received: u48, add: pollKeys, remove: pollKeys, waitMs: u16 };
 const states = list(struct<ReadState>({ ...keyState, receipt }), maxPollItems);
@@ -139,7 +154,7 @@ const refused = list(struct<RefusedKey>({ key, code: text(64), message: text(204
 
 export const watchMessages: MessageLayouts<WatchMessage> = {
   watch: [140, keyPoll],
-  'watch-reply': [141, { ...pollReply, states, refused, stalled: boolean }],
+  'watch-reply': [141, { ...pollReply, states, refused, stalled: boolean, packed: packedStates }],
 };
 
 export const replicaWatchMessages: MessageLayouts<ReplicaWatchMessage> = {

@@ -40,6 +40,7 @@ const changes = {
   waitMs: u16,
 };
 const details = record({ isIndexing: fc.boolean(), lengths: few(u32) }, { expiriesFromMs: u48 });
+const packed = few(record({ at: u16, codec: fc.nat(255), rawLength: u32 }));
 
 export const watchMessages = {
   changes: fc.oneof(
@@ -58,6 +59,11 @@ export const watchMessages = {
       stalled: fc.boolean(),
     },
     { cursor, details, unreadable: key, event: fc.constantFrom('reset' as const, 'synced' as const) },
+  ).chain((reply) =>
+    fc.oneof(
+      fc.constant(reply),
+      record({ details, packed }).map((more) => ({ ...reply, ...more })),
+    ),
   ),
   'journal-read': fc.oneof(
     record(journalRead, { after: place }),
@@ -69,6 +75,8 @@ export const watchMessages = {
   'journal-reply': record(
     { type: fc.constant('journal-reply' as const), entries },
     { through: place, expiries: record({ fromMs: u48, certainMs: u48 }) },
+  ).chain((reply) =>
+    reply.expiries ? record({}, { oldest: place }).map((more) => ({ ...reply, ...more })) : fc.constant(reply),
   ),
   'keep-journal': record(
     { type: fc.constant('keep-journal' as const), member: uuid, since: safe, journal: u32, after: safe, entries },
@@ -89,13 +97,16 @@ export const watchMessages = {
     records: few(fc.option(record({ meta: bytes(0, 40, 255), value }), { nil: undefined })),
   }),
   watch: record({ type: fc.constant('watch' as const), ...keyPoll }),
-  'watch-reply': record({
-    type: fc.constant('watch-reply' as const),
-    ...pollReply,
-    states: few(record({ ...keyState, receipt }, stateDetails)),
-    refused: few(record({ key, code: text(64), message: text(2048) })),
-    stalled: fc.boolean(),
-  }),
+  'watch-reply': record(
+    {
+      type: fc.constant('watch-reply' as const),
+      ...pollReply,
+      states: few(record({ ...keyState, receipt }, stateDetails)),
+      refused: few(record({ key, code: text(64), message: text(2048) })),
+      stalled: fc.boolean(),
+    },
+    { packed },
+  ),
   'replica-watch': record({ type: fc.constant('replica-watch' as const), ...keyPoll }),
   'replica-watch-reply': record({
     type: fc.constant('replica-watch-reply' as const),

@@ -271,7 +271,7 @@ export class FrameServer {
     if (hello.role === 'client') {
       const use = { begin: () => limiter.begin(socket), end: () => limiter.end(socket) };
       const serve: ServedMember['serve'] = (frame, reply, client) =>
-        member.serve(frame, reply, client, caller, hello.codecs);
+        member.serve(frame, reply, client, caller, hello.codecs, hello.highestProtocol);
       const budget = member.admission.client(budgetOwnerOf(caller, (socket as Socket).remoteAddress));
       const session = new ClientSession(connection, { serve }, budget, use);
       this.#clients.set(connection, session);

@@ -32,8 +32,8 @@ export interface ChangesOptions extends WatchOptions {
   /** False fetches only keys and metadata. Default true. */
   readonly values?: boolean | undefined;
   /**
-   * The cursor of a change, from any process, with the same prefix and segment. Default, also for null and empty text: the present keys
-   * are listed first.
+   * The cursor of a change, from any process, with the same prefix, and with this segment or one that contains it. Default, also for null
+   * and empty text: the present keys are listed first.
    */
   readonly cursor?: string | null | undefined;
   /**
@@ -89,10 +89,11 @@ export async function* changesOf<Value>(
   const stalls = stallReporter(options);
   let newest = new NewestStates();
   for (;;) {
-    const message = { ...follower.nextPoll(nowMs(), poller.waitMs), wantsUnreadable: true };
+    const message = { ...follower.nextPoll(poller.waitMs), wantsUnreadable: true };
     const [reply, { keyspaceId }] = await poller.ask({ message, judge, signal, stalls });
     const readsLocally = topology().readsLocally(keyspaceId);
-    const last = reply.event === undefined ? reply.states.at(-1) : undefined;
+    const events = follower.eventsOf(reply);
+    const last = events.length === 0 ? reply.states.at(-1) : undefined;
     const lengths = feed.values ? [] : valueLengthsIn(reply);
     for (const [at, state] of reply.states.entries()) {
       if (signal?.aborted === true) throw abortError({ signal });
@@ -115,12 +116,12 @@ export async function* changesOf<Value>(
       handedOut = change.cursor;
       yield change;
     }
-    const event = last === undefined ? follower.end(reply, nowMs()) : undefined;
-    if (event === 'reset') newest = new NewestStates();
+    if (last === undefined) follower.end(reply, nowMs());
+    if (events.includes('reset')) newest = new NewestStates();
     const cursor = follower.cursorText;
     if (cursor === undefined) continue;
-    for (const type of follower.eventsFor(event)) yield { type, cursor };
-    if (event === undefined && cursor !== handedOut && onCursor) await onCursor(cursor);
+    for (const type of events) yield { type, cursor };
+    if (events.length === 0 && cursor !== handedOut && onCursor) await onCursor(cursor);
     handedOut = cursor;
   }
 }

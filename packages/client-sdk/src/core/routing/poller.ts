@@ -9,6 +9,7 @@
 import type { Stamp } from '@kv/quorum';
 import type { Message } from '@kv/wire';
 import { nameOfBytes } from '@kv/wire/internal';
+import type { Compression } from '../transport/compression.ts';
 import type { Peers } from '../transport/peers.ts';
 import type { ClientPorts } from '../transport/ports.ts';
 import type { Session } from '../transport/session.ts';
@@ -23,6 +24,7 @@ import type { Route, TopologyView } from './topology-view.ts';
 
 export interface PollerDependencies {
   readonly ports: Pick<ClientPorts, 'clock' | 'timers' | 'random'>;
+  readonly compression?: Pick<Compression, 'plainAnswer'> | undefined;
   readonly home?: Pick<Home, 'callsBack'> | undefined;
   readonly peers: Pick<Peers, 'at' | 'bestFirst'>;
   readonly seeker: Pick<KeyspaceSeeker, 'idOf' | 'seek'>;
@@ -263,11 +265,22 @@ export class Poller {
       const pending = session.ask({
         message: () => message,
         header: (operationId) => ({ operationId, epoch, keyspaceId, deadlineMs, stamp: stamp() }),
-        answered: (frame) => end(poll.judge(frame.message)),
+        answered: (frame) => end(this.#judge(poll, frame.message, session.address)),
         lost: (reason, cause) => end(tryAgain(lostLinkError(session.address, reason, cause))),
         unsendable: (cause) => end({ type: 'refused', error: unsendableError(cause) }),
       });
     });
+  }
+
+  /** If a value does not decompress, another node may have an intact copy. */
+  #judge<Reply>({ message, judge }: Poll<Reply>, answer: Message, address: string): Verdict<Reply> {
+    let plain: Message;
+    try {
+      plain = this.#dependencies.compression?.plainAnswer(answer, message, {}) ?? answer;
+    } catch (cause) {
+      return tryAgain(new KvError('REFUSED', `${address} sent a value that cannot be decompressed`, { cause }));
+    }
+    return judge(plain);
   }
 }
 

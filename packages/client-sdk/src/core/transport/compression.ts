@@ -2,7 +2,7 @@
  * Asks nodes for values as they store them, and decompresses those in their answers. The rest of the client sees only plain values. A
  * bundle for browsers leaves this out.
  */
-import { type FoundSiblings, maxFrameBytes, type Message } from '@kv/wire';
+import { type FoundSiblings, type KeyState, maxFrameBytes, type Message, type PackedState } from '@kv/wire';
 import { decodeFoundSiblings, encodeFoundSiblings, packingOfMeta, plainMeta, valueCodecs } from '@kv/wire/internal';
 import type { ClientPorts, Transport } from './ports.ts';
 import { isLoopback } from './target.ts';
@@ -51,6 +51,10 @@ export class Compression {
         const entries = answer.entries.map((entry) => (hasSiblings ? this.#plainSet(entry) : this.#plainEntry(entry)));
         return { ...answer, entries };
       }
+      case 'watch-reply':
+        return { ...answer, states: this.#plainStates(answer.states, answer.packed) };
+      case 'changes-reply':
+        return { ...answer, states: this.#plainStates(answer.states, answer.packed) };
       default:
         return answer;
     }
@@ -70,6 +74,16 @@ export class Compression {
     const found = entry.value && decodeFoundSiblings(entry.value);
     const plain = found && this.#plainSiblings(found);
     return plain === undefined || plain === found ? entry : { ...entry, value: encodeFoundSiblings(plain) };
+  }
+
+  #plainStates<State extends KeyState>(states: readonly State[], packed: readonly PackedState[] = []): State[] {
+    const plain = [...states];
+    for (const { at, rawLength } of packed) {
+      const state = states[at] as State;
+      const values = state.values.map((each) => ({ ...each, value: this.#plainValue(each.value, rawLength) }));
+      plain[at] = { ...state, values };
+    }
+    return plain;
   }
 
   #plainSiblings<Found extends FoundSiblings>(found: Found): Found {

@@ -16,7 +16,6 @@ import {
 } from '@kv/wire';
 import { clockIn, oldestRelease, releaseOf } from '@kv/wire/internal';
 import { messageOf } from '../values/errors.ts';
-import { forRelease } from './newer-options.ts';
 import type { ClientPorts, Clock, Link, Timer } from './ports.ts';
 import type { RequestPages } from './request-pages.ts';
 import { isWebSocketUrl } from './web-socket-url.ts';
@@ -323,7 +322,7 @@ export class Session {
     let bytes: number | undefined;
     let isScan: boolean;
     try {
-      const message = forRelease(waiter.message(pending), this.#release, this.address);
+      const message = waiter.message(pending);
       isScan = message.type === 'scan';
       pending.kind = hedgedKindOf(message);
       const header = waiter.header(pending.operationId);

@@ -60,9 +60,9 @@ export class Scanner {
 
   /** @throws RequestError before anything is sent */
   scan(request: ScanRequest, done: (result: ScanResult) => void): void {
-    this.page(request, (result) => {
+    const decoded = (result: PageResult): void =>
       done(result.outcome === 'page' ? { ...result, entries: result.entries.map(scanEntry) } : result);
-    });
+    this.page(request, decoded, undefined, request.codecs);
   }
 
   /**

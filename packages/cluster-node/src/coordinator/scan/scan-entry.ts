@@ -9,7 +9,7 @@ import {
   type FramePool,
   type ScannedEntry,
 } from '@kv/wire';
-import { isTombstoneMeta, plainMeta } from '@kv/wire/internal';
+import { isTombstoneMeta, plainMeta, valueCodecs } from '@kv/wire/internal';
 import type { KeyspaceKind } from '../../base/keyspace-kind.ts';
 import { isDeletion, isDropped, isExpired, readableRecord, type StoredRecord } from '../../base/record.ts';
 import type { FoundValue, GetResult } from '../../base/requests.ts';
@@ -130,7 +130,8 @@ export function scanEntry(entry: PageEntry): ScanEntry {
   const { key, meta, value } = entry;
   const decoded = decodeRecordMeta(meta);
   if (decoded.kind !== 'value') throw new TypeError(`the record must be a value, got a ${decoded.kind}`);
-  const { version, contentType, rawLength: length, deadline } = decoded;
+  const { version, contentType, codec, rawLength: length, deadline } = decoded;
   const described = { key, version, contentType, length, ...(deadline !== undefined && { deadline }) };
-  return value === undefined ? described : { ...described, value };
+  if (value === undefined) return described;
+  return { ...described, value, ...(codec !== valueCodecs.plain && { packing: { codec, rawLength: length } }) };
 }

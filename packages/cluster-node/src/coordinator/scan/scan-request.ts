@@ -22,7 +22,7 @@ import { checkKey, maxKeyBytes } from '../request/request-checks.ts';
 import { knownKeyspace } from '../request/request-plan.ts';
 
 /** `gt`, `gte`, `lt` and `lte` compare keys in byte order, whatever the order of the scan. */
-export interface ScanRequest extends Omit<GetRequest, 'key' | 'r' | 'sloppy' | 'codecs'>, KeyLimits {
+export interface ScanRequest extends Omit<GetRequest, 'key' | 'r' | 'sloppy'>, KeyLimits {
   /** Only keys that begin with these bytes. Default: any. */
   readonly prefix?: Uint8Array | undefined;
   /** Default: partition by partition, and ascending within each. */

@@ -138,8 +138,8 @@ describe('a change of a register', () => {
           const stamp = metaOf(next ?? current)?.version;
           const isNew = result.outcome === 'applied' && !done.has(operation.ms);
           if (isNew) expect(stamp).toEqual(result.version);
-          // The first conflict on an absent key creates a tombstone, which remembers the conflict.
-          else expect(stamp).toEqual(metaOf(current)?.version ?? (next && operation));
+          // The first conflict on an absent key creates a tombstone, which remembers the conflict, and which no client wrote.
+          else expect(stamp).toEqual(metaOf(current)?.version ?? (next && { ...operation, actor: noVersion.actor }));
           if (isNew) expect(stamp!.ms).toBeGreaterThanOrEqual(before);
           if (result.outcome === 'applied') {
             expect(done.get(operation.ms) ?? result.version).toEqual(result.version);

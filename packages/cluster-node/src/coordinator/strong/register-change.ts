@@ -18,7 +18,7 @@ import {
 import { type ChangeMemory, type PendingIntent, type RegisterValue, versionOfMeta } from '@kv/wire';
 import { isTombstoneMeta } from '@kv/wire/internal';
 import { pendingIntentIn } from '../../base/intents.ts';
-import { isExpired, isWritten, type StoredRecord, tombstoneRecord } from '../../base/record.ts';
+import { isExpired, isWritten, noVersion, type StoredRecord, tombstoneRecord } from '../../base/record.ts';
 import type { RequestCondition } from '../../base/requests.ts';
 
 /**
@@ -97,8 +97,9 @@ export function changeOnce(change: KeyChange): (current: RegisterValue | undefin
     const isOver = condition.type === 'version' && before && compareVersions(condition.version, before) <= 0;
     if (isOver === true) return { next: kept, result };
     // A key that never had a value may still get the version in the condition. So it gets a tombstone that remembers the conflict. This
-    // tombstone is purged like any other.
-    const { meta, value } = live ?? tombstoneRecord(operation);
+    // tombstone is purged like any other, but it has the placeholder's actor, because nobody has deleted the key.
+    const { meta, value } =
+      live ?? tombstoneRecord({ ms: operation.ms, counter: operation.counter, actor: noVersion.actor });
     return {
       next: {
         meta,

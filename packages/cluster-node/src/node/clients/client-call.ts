@@ -41,6 +41,8 @@ export interface ClientCall {
   readonly isPaged?: boolean | undefined;
   /** The value codecs that the client's hello names. Default: none. */
   readonly codecs?: readonly number[] | undefined;
+  /** The release that the client's hello names. */
+  readonly release?: number | undefined;
   readonly answer: (reply: Message) => void;
   readonly refuse: Refused;
 }

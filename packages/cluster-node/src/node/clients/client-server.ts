@@ -33,6 +33,8 @@ export interface Sender {
   readonly client: ClientBudget;
   readonly caller: Caller | undefined;
   readonly codecs: readonly number[] | undefined;
+  /** The release that the client's hello names. */
+  readonly release: number | undefined;
 }
 
 /** What a part gets from its page, which has passed admission and the work queue as a whole. */
@@ -145,7 +147,7 @@ export class ClientServer {
     { header, message, traceparent }: TracedFrame,
     bytes: number,
     reply: Reply,
-    { client, caller, codecs }: Sender,
+    { client, caller, codecs, release }: Sender,
     part?: AdmittedPart,
   ): void {
     const arrivedAt = part?.arrivedAt ?? this.#parts.clock.monotonicMs();
@@ -209,6 +211,7 @@ export class ClientServer {
           canFailOver: true,
           isPaged: part !== undefined,
           codecs,
+          release,
           answer,
           refuse,
         };

@@ -3,6 +3,7 @@
  * answer. A watcher's keys and waiting states count against its connection's part of the budget for watches.
  */
 import type { Changes, ChangesReply, KeyPoll, RefusedKey, WatchReply } from '@kv/wire';
+import { packedStatesRelease } from '@kv/wire/internal';
 import { RequestError } from '../../base/errors.ts';
 import { checkName } from '../../cluster/topology/renames.ts';
 import { checkKey } from '../../coordinator/request/request-checks.ts';
@@ -12,11 +13,11 @@ import type { Caller } from '../../services/access/access-control.ts';
 import type { WatchClient } from '../../services/watch/change-polls.ts';
 import type { Watches } from '../../services/watch/service.ts';
 import type { ClientBudget } from './byte-budget.ts';
-import type { KeyspaceRef } from './client-call.ts';
+import type { ClientCall, KeyspaceRef } from './client-call.ts';
 import type { Entrance } from './entrance.ts';
 
 /** The sender of a poll. A watcher answers only the connection that created it. */
-export interface Poller {
+export interface Poller extends Pick<ClientCall, 'codecs' | 'release'> {
   readonly caller: Caller | undefined;
   readonly client: ClientBudget;
   readonly keyspace: KeyspaceRef;
@@ -88,7 +89,9 @@ export class WatchEntrance {
     this.#watches.stop();
   }
 
-  #poll<Reply>({ caller, client, keyspace, epoch = 0 }: Poller, refused: Refused, steps: PollSteps<Reply>): void {
+  #poll<Reply>(poller: Poller, refused: Refused, steps: PollSteps<Reply>): void {
+    const { caller, client, keyspace, epoch = 0, release = 0 } = poller;
+    const codecs = release >= packedStatesRelease ? poller.codecs : undefined;
     const waiting = (): number => this.#waiting.get(client) ?? 0;
     let keyspaceId = 0;
     const check = (reply?: Reply): void => {
@@ -107,7 +110,7 @@ export class WatchEntrance {
     const memory = memoryOf(this.#entrance.admission.watchesOf(client));
     const scan: WatchClient['scan'] = (request) =>
       new Promise((done, refuse) => this.#entrance.scan(caller, { ...request, tenant: client.tenant }, done, refuse));
-    steps.begin({ from: client, keyspaceId, memory, scan }, (reply) => {
+    steps.begin({ from: client, keyspaceId, memory, codecs, scan }, (reply) => {
       this.#waiting.set(client, waiting() - 1);
       const late = reply instanceof RequestError ? reply : refusalIn(() => check(reply));
       if (late === undefined) steps.done(reply as Reply);

@@ -292,6 +292,11 @@ export class Journal {
   }
 }
 
+/** Returns a gap after which a reader may continue at this position, or at the oldest entry if that is later. */
+export function gapUpTo({ id, trimmed }: JournalHeader, position: number): JournalReply {
+  return { ...gap, oldest: { journal: id, position: Math.max(trimmed, position) } };
+}
+
 /** Reads at most one reply's worth of stored entries. Fails with a StorageError. */
 export async function takeEntries(
   { engine, failures }: Uses<'engine' | 'failures'>,

@@ -19,7 +19,7 @@ import {
   journalRange,
   type KeptJournalHeader,
   keptJournalsRange,
-  segmentsRelease,
+  packedStatesRelease,
 } from '@kv/wire/internal';
 import type { Uses } from '../../base/basics.ts';
 import { deleteRanges, type Range } from '../../base/range.ts';
@@ -33,7 +33,7 @@ import { journalOf } from '../../cluster/topology/journal-settings.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import type { IncomingRanges } from '../ranges/incoming-ranges.ts';
 import { JournalTimes, type JournalTimesParts, lostTimes, startOf } from './journal-times.ts';
-import { everyKey, gap, Journal, type JournalParts } from './journal.ts';
+import { everyKey, gapUpTo, Journal, type JournalParts } from './journal.ts';
 
 export interface JournalsParts extends JournalParts, JournalTimesParts, Uses<'ready' | 'self' | 'timers'> {
   readonly clocks: JournalTimesParts['clocks'];
@@ -165,7 +165,7 @@ export class Journals implements Service {
     const isThere = (): boolean => ready() && this.#journals.get(keyspaceId) === journal;
     if (journal?.since !== message.since || !isThere()) return reply(noJournal);
     this.#read(journal, message).then(
-      (answer) => reply(isThere() ? this.#withExpiries(answer, keyspaceId, from) : noJournal),
+      (answer) => reply(isThere() ? forReader(this.#parts, from, this.#withExpiries(answer, keyspaceId)) : noJournal),
       (error: unknown) => {
         if (!(error instanceof StorageError)) throw error;
         if (ready()) reply(refusal('STORAGE_DAMAGED', 'this node could not read or write its journal'));
@@ -173,9 +173,8 @@ export class Journals implements Service {
     );
   }
 
-  #withExpiries(answer: JournalReply, keyspaceId: number, reader: string | undefined): JournalReply {
-    const { clocks, deadlines, handshake } = this.#parts;
-    if (reader === undefined || !handshake.knowsRelease(reader, segmentsRelease)) return answer;
+  #withExpiries(answer: JournalReply, keyspaceId: number): JournalReply {
+    const { clocks, deadlines } = this.#parts;
     const fromMs = deadlines.of(keyspaceId)?.header.fromMs ?? 0;
     return { ...answer, expiries: { fromMs, certainMs: Math.floor(clocks.certainMs()) } };
   }
@@ -183,15 +182,24 @@ export class Journals implements Service {
   /** Fails with a StorageError. */
   async #read(journal: Journal, read: JournalRead): Promise<JournalReply> {
     const { after, afterEpoch, advances, waitMs } = read;
-    const position = after && startOf(this.#times.record, after, afterEpoch);
-    if (after !== undefined && position === undefined) return gap;
+    const times = this.#times.record;
+    const position = after && startOf(times, after, afterEpoch);
+    const skipGap = (): JournalReply =>
+      gapUpTo(journal.header, Math.min(position ?? after?.position ?? 0, journal.end));
+    if (after !== undefined && position === undefined) return skipGap();
     if (advances === true) {
       this.#advancing.set(journal.keyspaceId, this.#parts.clock.monotonicMs() + readAgainMs);
       if (waitMs === 0) await this.#storeTime();
       journal.advance();
     }
-    const start = afterEpoch === undefined ? after : { journal: 0, position: Math.min(position ?? 0, journal.end) };
-    return journal.read(start, { prefix: read.prefix, segment: read.segment }, Math.min(waitMs, memberWaitMs));
+    // A position without a journal id is a time, which a quiet journal may not have reached. After a loss of entries, it may
+    // also show that the clocks were set back.
+    const mayBeAhead = afterEpoch !== undefined || (after?.journal === 0 && times.wholeFromMs === 0);
+    const start = mayBeAhead ? { journal: 0, position: Math.min(position ?? 0, journal.end) } : after;
+    if (start?.journal === 0 && start.position > journal.end) await this.#storeTime();
+    const selection = { prefix: read.prefix, segment: read.segment };
+    const answer = await journal.read(start, selection, Math.min(waitMs, memberWaitMs));
+    return answer.through === undefined ? skipGap() : answer;
   }
 
   #storeTime(): Promise<void> {
@@ -202,6 +210,18 @@ export class Journals implements Service {
       failures.trackWrite(clocks.certain.persist().finally(done));
     });
   }
+}
+
+/** Returns the reply in a form that the reader's release can decode. */
+export function forReader(
+  { handshake }: Pick<JournalsParts, 'handshake'>,
+  reader: string | undefined,
+  reply: JournalReply,
+): JournalReply {
+  if (reply.oldest === undefined) return reply;
+  const { oldest, expiries = { fromMs: 0, certainMs: 0 }, ...rest } = reply;
+  const knowsOldest = reader !== undefined && handshake.knowsRelease(reader, packedStatesRelease);
+  return { ...rest, expiries, ...(knowsOldest && { oldest }) };
 }
 
 export function overlaps(ranges: readonly EngineRange[], { gte, lt }: KeyRange): boolean {

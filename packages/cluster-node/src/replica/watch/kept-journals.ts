@@ -30,10 +30,21 @@ import { journalOf } from '../../cluster/topology/journal-settings.ts';
 import { isLeaving } from '../../cluster/topology/places.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import { startOf } from './journal-times.ts';
-import { entryOf, everyKey, gap, isSelected, type KeySelection, positionsPerMs, takeEntries } from './journal.ts';
-import { type JournalOriginal, noJournal, overlaps } from './journals.ts';
+import {
+  entryOf,
+  everyKey,
+  gap,
+  gapUpTo,
+  isSelected,
+  type KeySelection,
+  positionsPerMs,
+  takeEntries,
+} from './journal.ts';
+import { forReader, type JournalOriginal, type JournalsParts, noJournal, overlaps } from './journals.ts';
 
-export interface KeptJournalsParts extends Uses<'clock' | 'engine' | 'failures' | 'ready' | 'self'> {
+export interface KeptJournalsParts
+  extends Pick<JournalsParts, 'handshake'>,
+    Uses<'clock' | 'engine' | 'failures' | 'ready' | 'self'> {
   readonly clocks: { certainMs(): number };
   readonly room: { readonly shortage: string | undefined };
   readonly topology: () => PlacedTopology;
@@ -55,7 +66,7 @@ export class KeptJournals implements Service {
     },
     'kept-journal-read': {
       returnsValues: true,
-      serve: (read, { keyspaceId }, reply) => this.#answer(this.#serve(keyspaceId, read), reply),
+      serve: (read, { keyspaceId }, reply, { from }) => this.#answer(this.#serve(keyspaceId, read, from), reply),
     },
   };
   readonly #parts: KeptJournalsParts;
@@ -159,7 +170,7 @@ export class KeptJournals implements Service {
     return { type: 'journal-kept' };
   }
 
-  async #serve(keyspaceId: number, read: KeptJournalRead): Promise<Message> {
+  async #serve(keyspaceId: number, read: KeptJournalRead, from: string | undefined): Promise<Message> {
     const { member, since, after, afterEpoch } = read;
     const { self, topology } = this.#parts;
     const copy = { keyspaceId, member };
@@ -170,7 +181,10 @@ export class KeptJournals implements Service {
     const isSame = header !== undefined && (after.journal === 0 || after.journal === header.id);
     const position = isSame ? startOf(header.times, after, afterEpoch) : undefined;
     const reply = position === undefined ? gap : await this.#read(copy, position, read);
-    return isKept() ? reply : noJournal;
+    if (!isKept()) return noJournal;
+    // A damaged copy has no place at which a reader could continue.
+    const isTrimmed = header !== undefined && (position === undefined || position < header.trimmed);
+    return isTrimmed ? forReader(this.#parts, from, gapUpTo(header, after.position)) : reply;
   }
 
   async #read(copy: Copy, position: number, selection: KeySelection): Promise<JournalReply> {

@@ -4,8 +4,8 @@
  * If a majority of a key's owners hold the same record, a get would return it and repair nothing. Every other key is left to a get. So is
  * every key of a keyspace that is strong or has siblings.
  */
-import { type HeldKey, type KeyState, versionOfMeta, type Want } from '@kv/wire';
-import { compareMetas, maxPollKeys } from '@kv/wire/internal';
+import { type HeldKey, versionOfMeta, type Want } from '@kv/wire';
+import { compareMetas, maxPollKeys, valueCodecs } from '@kv/wire/internal';
 import type { Uses } from '../../base/basics.ts';
 import { forgetIn, type IsGone } from '../../base/forget-members.ts';
 import { kindOf } from '../../base/keyspace-kind.ts';
@@ -15,6 +15,7 @@ import type { PeerRequests } from '../../cluster/calls/peer-requests.ts';
 import type { PlacedPartition } from '../../cluster/topology/needed-owners.ts';
 import { isVacant } from '../../cluster/topology/places.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
+import type { FoundState } from './found-state.ts';
 import type { Reads, SharedRead } from './shared-reads.ts';
 import { watchedOwners } from './watch-level.ts';
 
@@ -26,7 +27,8 @@ export interface BatchedReadsParts extends Uses<'clock' | 'codec' | 'counters' |
 
 /** The answers for one key so far. */
 interface Tally {
-  readonly read: SharedRead<KeyState>;
+  readonly read: SharedRead<FoundState>;
+  readonly owners: readonly string[];
   /** How many owners must still answer. 0 once the key is decided. */
   missing: number;
   meta: Uint8Array | undefined;
@@ -36,21 +38,21 @@ interface Tally {
 /** A batch is not hedged, so its keys are read by separate gets after this time. */
 const timeoutMs = 1000;
 
-export class BatchedReads implements Reads<KeyState> {
+export class BatchedReads implements Reads<FoundState> {
   readonly #parts: BatchedReadsParts;
-  readonly #gets: Reads<KeyState>;
+  readonly #gets: Reads<FoundState>;
   /** The reads that wait for their batch, by keyspace id. */
-  readonly #waiting = new Map<number, SharedRead<KeyState>[]>();
+  readonly #waiting = new Map<number, SharedRead<FoundState>[]>();
   /** The members whose last batch failed. They are asked only if they are needed. */
   readonly #failing = new Set<string>();
 
-  constructor(parts: BatchedReadsParts, gets: Reads<KeyState>) {
+  constructor(parts: BatchedReadsParts, gets: Reads<FoundState>) {
     this.#parts = parts;
     this.#gets = gets;
   }
 
   /** Queues a read. The reads of one event-loop turn form a batch. */
-  read(read: SharedRead<KeyState>): void {
+  read(read: SharedRead<FoundState>): void {
     const { keyspaceId } = read;
     const batch = this.#waiting.get(keyspaceId);
     if (batch !== undefined && batch.length < maxPollKeys) return void batch.push(read);
@@ -66,7 +68,7 @@ export class BatchedReads implements Reads<KeyState> {
     forgetIn(isGone, this.#failing);
   }
 
-  #run(keyspaceId: number, reads: readonly SharedRead<KeyState>[]): void {
+  #run(keyspaceId: number, reads: readonly SharedRead<FoundState>[]): void {
     const topology = this.#parts.topology();
     const keyspace = topology.keyspaceById(keyspaceId);
     const isBatched = reads.length > 1 && keyspace !== undefined && kindOf(keyspace) === 'plain';
@@ -76,7 +78,7 @@ export class BatchedReads implements Reads<KeyState> {
         ? this.#choose({ topology, keyspace, partition: topology.partitionOf(read.key) }, read)
         : [];
       if (owners.length === 0) this.#gets.read(read);
-      const tally = { read, missing: owners.length, meta: undefined, value: undefined };
+      const tally = { read, owners, missing: owners.length, meta: undefined, value: undefined };
       const valueFrom = owners.includes(this.#parts.self) ? this.#parts.self : owners[0];
       for (const owner of owners) {
         const byOwner = owner === valueFrom ? asked.value : asked.version;
@@ -89,7 +91,7 @@ export class BatchedReads implements Reads<KeyState> {
   }
 
   /** Returns a majority of the owners with `askFirst` among them, or none if too few are alive. */
-  #choose(placed: PlacedPartition, { askFirst }: SharedRead<KeyState>): string[] {
+  #choose(placed: PlacedPartition, { askFirst }: SharedRead<FoundState>): string[] {
     const { self, stateOf } = this.#parts;
     const { replicas: owners, needed } = watchedOwners(placed, self);
     const chosen = askFirst !== undefined && owners.includes(askFirst) ? [askFirst] : [];
@@ -132,7 +134,7 @@ export class BatchedReads implements Reads<KeyState> {
     if (isLiveWithoutBytes({ version: undefined, value: record }, nowMs)) return this.#leaveToGet(tally);
     let opened: ReturnType<typeof openRecord>;
     try {
-      opened = openRecord(record, this.#parts.codec, nowMs);
+      opened = openRecord(record, this.#parts.codec, nowMs, tally.read.codecs);
     } catch {
       // The get logs the error, and fails only this key.
       return this.#leaveToGet(tally);
@@ -140,11 +142,13 @@ export class BatchedReads implements Reads<KeyState> {
     tally.missing = 0;
     this.#parts.counters.watchReads += 1;
     const { key, done } = tally.read;
-    if (opened === undefined) return done({ key, values: [], version: versionOfMeta(record.meta) });
-    const { version, contentType, deadline } = opened.meta;
+    const { owners } = tally;
+    if (opened === undefined) return done({ key, values: [], version: versionOfMeta(record.meta), owners });
+    const { version, contentType, deadline, codec, rawLength } = opened.meta;
     const { value } = opened;
     const only = deadline === undefined ? { version, contentType, value } : { version, contentType, deadline, value };
-    done({ key, values: [only], version });
+    if (codec !== valueCodecs.plain) Object.assign(only, { packing: { codec, rawLength } });
+    done({ key, values: [only], version, owners });
   }
 
   #leaveToGet(tally: Tally): void {

@@ -29,7 +29,7 @@ const maxRecent = 3;
  * The positions of live members differ by less than this: their polls wait two seconds, and they store the time each
  * second.
  */
-const maxSpreadMs = 5000;
+export const maxSpreadMs = 5000;
 export const journalStart: JournalPlace = { journal: 0, position: 0 };
 
 const tags = new WeakMap<readonly TopologyMember[], readonly number[]>();

@@ -5,27 +5,35 @@
  * The cursor passes an entry only when the client has got the state that answers it. So the feed can be dropped at any time.
  */
 import { majority } from '@kv/quorum';
-import type { JournalPosition, JournalReply, KeyState, Segment } from '@kv/wire';
-import { type ChangesCursor, maxPollItems, nameOfBytes, segmentsRelease } from '@kv/wire/internal';
-import type { Uses } from '../../base/basics.ts';
+import type { JournalPosition, JournalRead, JournalReply } from '@kv/wire';
+import { type ChangesCursor, maxPollItems, nameOfBytes } from '@kv/wire/internal';
 import { RequestError } from '../../base/errors.ts';
-import type { Handshake } from '../../cluster/calls/handshake.ts';
+import { isWritten } from '../../base/record.ts';
 import { memberWaitMs, type Watcher } from '../../cluster/calls/long-polls.ts';
 import { keeperOf } from '../../cluster/topology/journal-keepers.ts';
 import { gap, isSelected, type KeySelection } from '../../replica/watch/journal.ts';
 import { askAgainMs, askJournal, askMember, type AskMemberParts } from './ask-member.ts';
 import type { JournalPlace, Reported } from './brief-places.ts';
 import { cursorOf, type FeedCursorParts, sharesPosition } from './feed-cursor.ts';
-import { type FeedSources, isFinished, type Source } from './feed-sources.ts';
+import { afterAll, type FeedSources, isFinished, type Source } from './feed-sources.ts';
+import type { FoundState } from './found-state.ts';
+import type { LostJournals } from './lost-journals.ts';
 import type { QuietFeeds, QuietWait } from './quiet-feeds.ts';
 import { RemoteEntries, type RemoteEntriesParts } from './remote-entries.ts';
-import { readAgain, type Signal, StateReader, type WatchContext } from './state-reader.ts';
+import { readAgain, type Signal } from './signals.ts';
+import { StateReader, type WatchContext } from './state-reader.ts';
 import { watchedCentre } from './watch-level.ts';
 
 export type ChangeFeedParts = AskMemberParts &
   FeedCursorParts &
-  RemoteEntriesParts &
-  Uses<'self'> & { readonly handshake: Pick<Handshake, 'knowsRelease'>; readonly quiet: QuietFeeds };
+  RemoteEntriesParts & { readonly lost: Pick<LostJournals, 'calmFrom'>; readonly quiet: QuietFeeds };
+
+/** The content of one reply. */
+export interface FeedNews {
+  readonly states: readonly FoundState[];
+  readonly event?: 'reset';
+  readonly cursor: ChangesCursor;
+}
 
 /** The state of polling one member's journal. */
 interface JournalPoll {
@@ -55,10 +63,10 @@ const feedBytes = 8192;
  */
 const busy = { msPerEntry: 5, burstMs: 80, pauseMs: 25 } as const;
 /**
- * A feed delays its first reply until its keys are read and all members that share a position have answered, but at most this long.
- * Otherwise a client that takes one reply from each feed could get the same position again, and with it the same changes.
+ * A new feed reads no key until all members have answered, and delays its first reply until the oldest keys are read. Otherwise a client
+ * that takes a few changes from each feed could get the same position again, and with it the same changes. These are the longest waits.
  */
-const firstRoundMs = 500;
+const firstRoundMs = { members: 250, reply: 750 } as const;
 
 export class ChangeFeed implements Watcher {
   /** See `ChangesDetails.expiriesFromMs`. It covers the members that have answered so far. */
@@ -66,14 +74,14 @@ export class ChangeFeed implements Watcher {
   readonly #selection: KeySelection;
   readonly #parts: ChangeFeedParts;
   readonly #context: WatchContext;
-  readonly #reader: StateReader<KeyState>;
+  readonly #reader: StateReader<FoundState>;
   readonly #remote: RemoteEntries;
   readonly #sources: FeedSources;
   /** The polls by member. */
   readonly #polls = new Map<string, JournalPoll>();
   readonly #reported: Reported;
-  /** Set while the first reply is held back. `until` is in monotonic milliseconds. */
-  #firstRound: { readonly unheard: Set<string>; readonly until: number } | undefined;
+  /** Set while the first reply is held back. `began` is in monotonic milliseconds. */
+  #firstRound: { readonly unheard: Set<string>; readonly began: number } | undefined;
   #cursor: ChangesCursor;
   /** Set if the feed reads only one data centre. */
   #centre: ReturnType<typeof watchedCentre>;
@@ -101,9 +109,10 @@ export class ChangeFeed implements Watcher {
     for (const [member, { fetched }] of cursor.brief === undefined ? [] : sources.all) {
       if (fetched.journal !== 0) this.#reported.positions.set(member, fetched.position);
     }
-    const until = parts.clock.monotonicMs() + firstRoundMs;
-    this.#firstRound = { unheard: new Set(this.#advances ? sources.all.keys() : []), until };
+    const unheard = new Set([...sources.all].flatMap(([member, source]) => (isFinished(source) ? [] : member)));
+    this.#firstRound = { unheard, began: parts.clock.monotonicMs() };
     this.#reader = new StateReader(parts, context);
+    if (unheard.size > 0) this.#reader.pause();
     this.#remote = new RemoteEntries(parts, context, this.#reader);
     this.#centre = watchedCentre(parts.topology(), context.keyspaceId, parts.self);
     this.#reader.onRead = (tracked) => {
@@ -125,7 +134,7 @@ export class ChangeFeed implements Watcher {
   }
 
   get hasNews(): boolean {
-    return this.hasGap || (this.#reader.hasStates && this.#firstRound === undefined);
+    return this.hasGap || (this.#hasUntold && this.#firstRound === undefined);
   }
 
   /** True if a key cannot be read, or if so many journals fail that a change could be missed. */
@@ -147,15 +156,18 @@ export class ChangeFeed implements Watcher {
     if (tracked !== undefined) this.#reader.signal(tracked, readAgain);
   }
 
-  /** Removes and returns the states for one reply, with the cursor that follows them. */
-  take(): { readonly states: KeyState[]; readonly cursor: ChangesCursor } {
+  /** Removes and returns up to `limit` states for one reply, with the cursor that follows them. */
+  take(limit: number): FeedNews {
     const reader = this.#reader;
-    const states = reader.take();
-    if (!reader.hasStates) this.#moveCursor();
+    const { hasSkipped } = this.#sources;
+    this.#sources.hasSkipped = false;
+    // The event follows the states of its reply, and a client may drop what it has at a `reset`.
+    const states = hasSkipped ? [] : reader.take(limit).map(withoutPlaceholder);
+    this.#moveCursor();
     if (reader.tracked.size > 2 * rememberedKeys + reader.open.size)
       reader.forgetIdle(rememberedKeys + reader.open.size);
     this.#fetchAll();
-    return { states, cursor: this.#cursor };
+    return { states, cursor: this.#cursor, ...(hasSkipped && { event: 'reset' }) };
   }
 
   tick(): void {
@@ -167,7 +179,7 @@ export class ChangeFeed implements Watcher {
 
   onTopology(): void {
     this.#centre = watchedCentre(this.#parts.topology(), this.#context.keyspaceId, this.#parts.self);
-    this.#sources.follow();
+    this.#sources.follow(this.#toldPlaces());
     this.#dropPolls();
     this.#fetchAll();
   }
@@ -180,32 +192,42 @@ export class ChangeFeed implements Watcher {
     this.#context.memory.give(feedBytes);
   }
 
-  /** Releases the first reply if it is due. */
+  get #hasUntold(): boolean {
+    return this.#reader.hasStates || this.#sources.hasSkipped;
+  }
+
+  /** Begins the first reads, and releases the first reply, if they are due. */
   #endFirstRound(): void {
     if (this.#firstRound === undefined) return;
-    const { unheard, until } = this.#firstRound;
-    const isComplete = this.#reader.hasStates && unheard.size + this.#reader.open.size === 0;
-    if (!isComplete && this.#parts.clock.monotonicMs() < until) return;
+    const { unheard, began } = this.#firstRound;
+    const waitedMs = this.#parts.clock.monotonicMs() - began;
+    if (unheard.size > 0 && waitedMs >= firstRoundMs.members) {
+      unheard.clear();
+      this.#reader.resume();
+    }
+    const isComplete = unheard.size === 0 && this.#hasUntold && !this.#reader.isReading;
+    if (!isComplete && waitedMs < firstRoundMs.reply) return;
     this.#firstRound = undefined;
     this.#context.wake();
   }
 
-  #noteGap(): void {
-    this.#sources.hasGap = true;
-    this.#context.wake();
-  }
-
-  /** Moves the cursor to the position before each member's first entry that still waits for a read. */
-  #moveCursor(): void {
+  /** Returns the position before each member's first entry whose state the client has not got. */
+  #toldPlaces(): Map<string, JournalPlace> {
     const places = new Map<string, JournalPlace>();
     for (const [member, { fetched }] of this.#sources.all) {
       places.set(member, this.#polls.get(member)?.shared?.position() ?? fetched);
     }
-    const open = [...this.#reader.open].flatMap(({ signals, reading = [] }) => [...signals, ...reading]);
-    for (const { from, after = Number.POSITIVE_INFINITY } of [...open, ...this.#remote.signals()]) {
+    const holdBack = ({ from, after = Number.POSITIVE_INFINITY }: Signal): void => {
       const held = places.get(from);
       if (held !== undefined && after < held.position) places.set(from, { ...held, position: after });
-    }
+    };
+    this.#reader.forEachUntold(holdBack);
+    this.#remote.forEachUntold(holdBack);
+    return places;
+  }
+
+  #moveCursor(): void {
+    const places = this.#toldPlaces();
     const progress = this.#sources.confirm(places);
     const { state } = this.#parts.topology();
     this.#cursor = cursorOf(this.#parts, state, this.#cursor, progress, this.#reported) ?? this.#cursor;
@@ -238,9 +260,9 @@ export class ChangeFeed implements Watcher {
   }
 
   #fetch(poll: JournalPoll): void {
-    const openKeys = this.#reader.open.size + (this.#isRemote(poll.member) ? this.#remote.size : 0);
-    const isDue = poll.state === 'idle' && !isFinished(poll.source) && openKeys < maxOpenKeys;
-    if (isDue && this.#isWanted(poll) && !this.hasGap) void this.#ask(poll);
+    if (poll.state !== 'idle' || isFinished(poll.source) || !this.#isWanted(poll) || this.hasGap) return;
+    const openKeys = this.#reader.backlogOf(poll.member) + (this.#isRemote(poll.member) ? this.#remote.size : 0);
+    if (openKeys < maxOpenKeys) void this.#ask(poll);
   }
 
   /** True if the feed does not read the member's data centre. */
@@ -261,23 +283,28 @@ export class ChangeFeed implements Watcher {
     const isUrgent = isRetired || this.#firstRound?.unheard.has(member) === true;
     const { epoch } = this.#parts.topology();
     poll.state = 'asked';
-    const reply = await (isFormer
+    let reply = await (isFormer
       ? this.#askKeeper(member, fetched)
       : this.#askMember(member, needsEnd ? undefined : fetched, isUrgent));
+    if (reply && !reply.through && !reply.oldest && this.#sources.startsNow) reply = await this.#skipJournal(member);
     if (this.#mustPause(poll, reply?.entries.length ?? 0)) {
       await new Promise<void>((resume) => this.#parts.timers.set(busy.pauseMs, resume));
     }
-    if (!this.#isWanted(poll)) return;
+    if (!this.#isWanted(poll) || source.isLost) return;
+    // The reader sorts the keys of a whole reply, and at first those of all members.
+    this.#reader.pause();
+    const isTaken = reply !== undefined && (needsEnd || this.#accept(poll, reply));
     if (!needsEnd || reply === undefined) this.#firstRound?.unheard.delete(member);
+    if (!this.#firstRound?.unheard.size) this.#reader.resume();
     poll.isFailing = reply === undefined;
-    if (reply === undefined) return this.#rest(poll);
+    if (reply === undefined || !isTaken) return this.#rest(poll);
     // The reported end counts only if the epoch is unchanged, because the member may have held the range again meanwhile.
     if (needsEnd) source.end = epoch === this.#parts.topology().epoch ? reply.through : undefined;
-    else if (!this.#accept(poll, reply)) return this.#rest(poll);
     // After a restart, the end of a journal may be lower than the position to which it had advanced.
     else if (source.fetched.position === fetched.position && !isFinished(source)) source.end = undefined;
     this.#endFirstRound();
-    const isQuiet = reply.entries.length === 0 && !isUrgent && !source.isRetired;
+    const isQuiet =
+      reply.entries.length === 0 && !isUrgent && !source.isRetired && !this.#isBeforeCalm(member, source.fetched);
     if (isQuiet && !this.hasGap && this.#share(poll)) return;
     poll.state = 'idle';
     this.#fetch(poll);
@@ -287,8 +314,8 @@ export class ChangeFeed implements Watcher {
   #askMember(member: string, place: JournalPlace | undefined, isUrgent: boolean): Promise<JournalReply | undefined> {
     return askJournal(this.#parts, member, this.#context.keyspaceId, {
       type: 'journal-read',
-      ...{ since: this.#cursor.since, ...this.#selectionFor(member), waitMs: isUrgent ? 0 : memberWaitMs },
-      advances: this.#advances,
+      ...{ since: this.#cursor.since, ...this.#keys, waitMs: isUrgent ? 0 : memberWaitMs },
+      advances: this.#advances || (place !== undefined && this.#isBeforeCalm(member, place)),
       ...(place && fieldsOf(place)),
     });
   }
@@ -301,16 +328,27 @@ export class ChangeFeed implements Watcher {
       type: 'kept-journal-read',
       member,
       since,
-      ...this.#selectionFor(keeper),
+      ...this.#keys,
       ...fieldsOf(place),
     } as const;
     return askMember(this.#parts, keeper, this.#context.keyspaceId, message, 0);
   }
 
-  /** Omits the segment for a member whose release may not support segments. That member then sends all keys of the prefix. */
-  #selectionFor(member: string): { readonly prefix: Uint8Array; readonly segment?: Segment } {
+  /** Returns a gap that reaches to the end of the member's journal. It serves if the member does not name its oldest entry. */
+  async #skipJournal(member: string): Promise<JournalReply | undefined> {
+    const isFormer = this.#parts.topology().member(member) === undefined;
+    const oldest = isFormer ? afterAll : (await this.#askMember(member, undefined, true))?.through;
+    return oldest && { ...gap, oldest };
+  }
+
+  get #keys(): Pick<JournalRead, 'prefix' | 'segment'> {
     const { prefix, segment } = this.#selection;
-    return segment && this.#parts.handshake.knowsRelease(member, segmentsRelease) ? { prefix, segment } : { prefix };
+    return segment ? { prefix, segment } : { prefix };
+  }
+
+  /** True if the loss of the member would be a gap at this place. The end of a quiet journal must then advance with the clock. */
+  #isBeforeCalm(member: string, { position }: JournalPlace): boolean {
+    return position < (this.#parts.lost.calmFrom(member) ?? 0);
   }
 
   get #advances(): boolean {
@@ -351,15 +389,19 @@ export class ChangeFeed implements Watcher {
   }
 
   /** Returns false if there was no memory for all entries. */
-  #accept({ member, source }: JournalPoll, { entries, through, expiries }: JournalReply): boolean {
+  #accept({ member, source }: JournalPoll, { entries, through, expiries, oldest }: JournalReply): boolean {
     this.expiriesFromMs = Math.max(this.expiriesFromMs, expiries?.fromMs ?? 0);
     this.#reader.expiredByMs = Math.max(this.#reader.expiredByMs, expiries?.certainMs ?? 0);
     if (through === undefined) {
-      this.#noteGap();
+      this.#sources.noteGap();
+      source.fetched = oldest ?? source.fetched;
+      this.#context.wake();
       return true;
     }
     for (const { key, version, isExact, position } of entries) {
       const isExpiry = version === undefined;
+      // The register of a key that was never written has got an intent, or remembers a conflict.
+      if (!isExpiry && !isWritten(version)) continue;
       const signal = { from: member, version, isExact: isExact || isExpiry, isExpiry, after: position - 1 };
       const isTaken = this.#signal(key, signal);
       if (!isTaken) this.#reader.forgetIdle(0);
@@ -383,6 +425,12 @@ export class ChangeFeed implements Watcher {
     if (tracked !== undefined) this.#reader.signal(tracked, signal);
     return tracked !== undefined;
   }
+}
+
+/** A consumer that compares versions would ignore a deletion with the version that stands for a purged register. */
+function withoutPlaceholder(state: FoundState): FoundState {
+  if (state.version === undefined || isWritten(state.version)) return state;
+  return { key: state.key, values: state.values };
 }
 
 function fieldsOf({ afterEpoch, ...after }: JournalPlace): {

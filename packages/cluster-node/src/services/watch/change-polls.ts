@@ -1,35 +1,29 @@
 /**
  * Serves the polls of clients that watch a prefix. Their cursor says which of three steps is due:
  *
- * 1. Start: note the epoch, and then the ends of the journals. A later write is after one of these positions.
+ * 1. Start: note the epoch, and then the ends of the journals (feed-start.ts). A later write is after one of these positions.
  * 2. List the keys, page by page. An earlier write is in the listing.
  * 3. Follow the journals (change-feed.ts).
  *
- * A feed that starts now skips step 2. If unread entries are gone, the client gets `reset` and starts again.
+ * A feed that starts now skips step 2. If unread entries are gone, the client gets `reset`. It then starts again, unless its feed starts
+ * now.
  */
-import { majority } from '@kv/quorum';
-import { type Changes, type ChangesReply, type FeedOptions, type KeyState, scanFilter, WireError } from '@kv/wire';
-import {
-  type ChangesCursor,
-  copyBytes,
-  decodeChangesCursor,
-  encodeChangesCursor,
-  maxPollItems,
-  segmentsRelease,
-} from '@kv/wire/internal';
+import type { Changes, ChangesReply, FeedOptions } from '@kv/wire';
+import { type ChangesCursor, copyBytes, encodeChangesCursor, maxPollItems } from '@kv/wire/internal';
 import type { Uses } from '../../base/basics.ts';
 import { RequestError } from '../../base/errors.ts';
 import { type LongPoll, LongPolls, type PollOrigin, unknownWatcher } from '../../cluster/calls/long-polls.ts';
-import { memberBefore, type OlderMembersParts, requireRelease } from '../../cluster/calls/older-members.ts';
 import type { TopologyFollower } from '../../cluster/consensus/topology-follower.ts';
 import { journalOf } from '../../cluster/topology/journal-settings.ts';
 import { knownKeyspace } from '../../coordinator/request/request-plan.ts';
 import type { ScanEntry, ScanRequest, ScanResult } from '../../coordinator/scan/scan-request.ts';
-import { askAgainMs, askJournal } from './ask-member.ts';
-import { journalStart } from './brief-places.ts';
+import { askAgainMs } from './ask-member.ts';
 import { ChangeFeed, type ChangeFeedParts } from './change-feed.ts';
-import { cursorOf, formerAfter, progressOf, sharesPosition } from './feed-cursor.ts';
-import { FeedSources, narrowTo } from './feed-sources.ts';
+import { filterOf, readCursor } from './cursor-filter.ts';
+import { cursorOf, formerAfter, progressOf } from './feed-cursor.ts';
+import { FeedSources, type FeedSourcesParts } from './feed-sources.ts';
+import { startOfFeed } from './feed-start.ts';
+import { type FoundState, packedIn, plainLengthOf } from './found-state.ts';
 import { hasLoggedExpiry } from './listed-expiries.ts';
 import { ListingSlots } from './listing-slots.ts';
 import type { WatchMemory } from './state-reader.ts';
@@ -38,17 +32,20 @@ import { watchLevel } from './watch-level.ts';
 export interface ChangePollsParts extends ChangeFeedParts, Uses<'options' | 'random'> {
   readonly deadlines: { of(keyspaceId: number): { readonly isBuilt: boolean } | undefined };
   readonly follower: TopologyFollower;
-  readonly handshake: ChangeFeedParts['handshake'] & OlderMembersParts['handshake'];
+  readonly lost: ChangeFeedParts['lost'] & FeedSourcesParts['lost'];
 }
 
 /** The client of a poll. */
 export interface WatchClient extends PollOrigin {
   readonly memory: WatchMemory;
+  /** The codecs in which the client accepts the values of states. Default: none. */
+  readonly codecs?: readonly number[] | undefined;
   /** Reads a page like any scan of this client, so it waits while the member is overloaded. Rejects with a RequestError. */
   readonly scan: (request: ScanRequest) => Promise<ScanResult>;
 }
 
-interface Step extends Partial<Omit<ChangesReply, 'type' | 'cursor' | 'details'>> {
+interface Step extends Partial<Omit<ChangesReply, 'type' | 'cursor' | 'details' | 'sent'>> {
+  readonly states?: readonly FoundState[];
   readonly cursor: ChangesCursor | undefined;
   /** The sizes of the values, if their bytes were already removed from the states. */
   readonly lengths?: readonly number[];
@@ -69,29 +66,26 @@ export class ChangePolls {
     this.#listings = new ListingSlots(parts.timers);
   }
 
-  /** Rejects with a RequestError: INVALID_CURSOR, CHANGES_NOT_KEPT, MEMBERS_TOO_OLD, BUSY, and those of a scan. */
+  /** Rejects with a RequestError: INVALID_CURSOR, CHANGES_NOT_KEPT, BUSY, and those of a scan. */
   async poll(client: WatchClient, request: Changes): Promise<ChangesReply> {
     const { options } = request;
-    if (options?.segment !== undefined) requireRelease(this.#parts, segmentsRelease, 'a segment');
-    // An earlier release does not log expiries, and without a listing the client cannot learn the deadlines of the values.
-    if (options?.startsNow === true) requireRelease(this.#parts, segmentsRelease, 'a feed that starts now');
-    const { cursor, lengths, expiriesFromMs = 0, ...step } = await this.#step(client, request);
+    const { cursor, lengths, expiriesFromMs = 0, states = [], ...step } = await this.#step(client, request);
     const text = cursor === undefined ? {} : { cursor: encodeChangesCursor(cursor) };
     const reply: ChangesReply = {
       type: 'changes-reply',
       ...unknownWatcher,
-      states: [],
+      sent: sentAfter(request, { states, ...step }),
+      states,
       stalled: false,
       ...step,
       ...text,
     };
     if (options === undefined) return reply;
-    const expiries = memberBefore(this.#parts, segmentsRelease) === undefined && { expiriesFromMs };
     // All nodes begin to index deadlines in the same epoch. So this node assumes that their indexes are built when its own index is built.
-    const details = { ...expiries, isIndexing: this.#parts.deadlines.of(client.keyspaceId)?.isBuilt === false };
-    if (options.values) return { ...reply, details: { ...details, lengths: [] } };
-    const sizes = lengths ?? reply.states.flatMap(({ values }) => values.map(({ value }) => value.length));
-    return { ...reply, states: reply.states.map(withoutValues), details: { ...details, lengths: sizes } };
+    const details = { expiriesFromMs, isIndexing: this.#parts.deadlines.of(client.keyspaceId)?.isBuilt === false };
+    if (options.values) return { ...reply, details: { ...details, lengths: [] }, ...packedIn(states) };
+    const sizes = lengths ?? states.flatMap(({ values }) => values.map(plainLengthOf));
+    return { ...reply, states: states.map(withoutValues), details: { ...details, lengths: sizes } };
   }
 
   /** Answers the waiting polls with a cursor of the new epoch. */
@@ -102,7 +96,7 @@ export class ChangePolls {
 
   async #step(client: WatchClient, request: Changes): Promise<Step> {
     const { keyspaceId } = client;
-    const cursor = request.cursor && readCursor(request.cursor, filterOf(request));
+    const cursor = request.cursor && readCursor(request.cursor, request);
     if (cursor === undefined) return this.#start(keyspaceId, request, undefined);
     const running = cursor.listing === undefined ? this.#runningFeed(client, request, cursor) : undefined;
     const step = running === undefined ? this.#resume(client, request, cursor) : this.#follow(running, request);
@@ -124,6 +118,8 @@ export class ChangePolls {
   async #resume(client: WatchClient, request: Changes, cursor: ChangesCursor): Promise<Step | undefined> {
     const parts = this.#parts;
     const { keyspaceId, memory } = client;
+    // Only a reply with details can name its compressed values.
+    const codecs = request.options && client.codecs;
     let progress = progressOf(parts, keyspaceId, cursor);
     if (progress === undefined && this.#mayBeAhead(cursor)) {
       await new Promise<void>((done, refused) => parts.follower.refresh((error) => (error ? refused(error) : done())));
@@ -131,12 +127,16 @@ export class ChangePolls {
     }
     if (progress === undefined) return undefined;
     const prefix = copyBytes(request.prefix);
-    const sources = new FeedSources(parts, keyspaceId, prefix, progress);
+    const sources = new FeedSources(
+      parts,
+      { keyspaceId, prefix, startsNow: request.options?.startsNow === true },
+      progress,
+    );
     if (sources.hasGap) return undefined;
-    if (cursor.listing !== undefined) return this.#list(client, { ...request, prefix }, cursor);
+    if (cursor.listing !== undefined) return this.#list({ ...client, codecs }, { ...request, prefix }, cursor);
     const selection = { prefix, segment: request.options?.segment };
     const create = (wake: () => void): ChangeFeed =>
-      new ChangeFeed(parts, { keyspaceId, memory, wake }, selection, cursor, sources);
+      new ChangeFeed(parts, { keyspaceId, memory, codecs, wake }, selection, cursor, sources);
     return this.#follow(this.feeds.open(client, create), request);
   }
 
@@ -149,9 +149,9 @@ export class ChangePolls {
 
   /** @param outdated the cursor that the client had, if any */
   async #start(keyspaceId: number, request: Changes, outdated: ChangesCursor | undefined): Promise<Step> {
-    const filter = filterOf(request);
-    const { stateOf, topology } = this.#parts;
-    const { name, replicas } = knownKeyspace(topology(), keyspaceId);
+    const { topology } = this.#parts;
+    const keyspace = knownKeyspace(topology(), keyspaceId);
+    const { name } = keyspace;
     const { state } = topology();
     const since = journalOf(state, keyspaceId)?.since;
     if (since === undefined) {
@@ -160,46 +160,25 @@ export class ChangePolls {
         `keyspace ${name} keeps no changes: give it the setting changesKeptMs (kv keyspace change ${name} --changes-kept 1d)`,
       );
     }
-    const holders = narrowTo(this.#parts, keyspaceId, request.prefix);
-    const isNarrow = holders !== undefined;
-    const advances = !isNarrow && sharesPosition(this.#parts);
-    const message = { type: 'journal-read', since, prefix: noBytes, waitMs: 0, advances } as const;
-    const ends = await Promise.all(
-      [...(holders ?? state.members.map(({ id }) => id))].map(async (id) => {
-        let code: string | undefined;
-        const reply = await askJournal(this.#parts, id, keyspaceId, message, (failure) => (code = failure));
-        return { id, end: reply?.through, hasNoJournal: code === 'NOT_READY' };
-      }),
-    );
-    // If a member reports no end, its journal is read from the start, which causes a reset if early entries are missing. So wait for a
-    // live member that is about to begin its journal.
-    const missing = ends.filter(({ end }) => end === undefined);
-    const hasMajority = missing.length <= replicas - majority(replicas);
-    if (missing.some(({ id, hasNoJournal }) => stateOf(id) === 'alive' && (hasNoJournal || !hasMajority))) {
-      return this.#stall(outdated);
-    }
-    const answered = isNarrow ? ends : ends.filter(({ end }) => end !== undefined);
-    const progress = {
-      places: new Map(answered.map(({ id, end = journalStart }) => [id, end])),
-      ...{ isNarrow, known: state.epoch, lastFormer: state.elastic?.former.at(-1) },
-    };
-    const cursor = cursorOf(this.#parts, state, { keyspaceId, since, filter }, progress);
+    const startsNow = request.options?.startsNow === true;
+    const progress = await startOfFeed(this.#parts, { keyspace, since, prefix: request.prefix, startsNow });
+    const cursor = progress && cursorOf(this.#parts, state, { keyspaceId, since, filter: filterOf(request) }, progress);
     if (cursor === undefined) return this.#stall(outdated);
-    if (request.options?.startsNow === true) return { cursor, event: outdated ? 'reset' : 'synced' };
+    if (startsNow) return { cursor, event: outdated ? 'reset' : 'synced' };
     return { cursor: { ...cursor, listing: noBytes }, ...(outdated && { event: 'reset' }) };
   }
 
   /** Resolves to undefined if the listing began in a cluster with another bootstrap id. */
   async #list(
-    { keyspaceId, memory, scan }: WatchClient,
-    { prefix, options: { segment, values } = defaults }: Changes,
+    { keyspaceId, memory, codecs, scan }: WatchClient,
+    { prefix, received, options: { segment, values } = defaults }: Changes,
     cursor: ChangesCursor,
   ): Promise<Step | undefined> {
     const { options, topology } = this.#parts;
     const { listing, ...following } = cursor;
     const keyspace = knownKeyspace(topology(), keyspaceId);
     const request = {
-      ...{ keyspace: keyspace.name, prefix, segment, values, limit: maxPollItems, settled: true },
+      ...{ keyspace: keyspace.name, prefix, segment, values, codecs, limit: limitAfter(received), settled: true },
       cursor: listing?.length === 0 ? undefined : listing,
       level: keyspace.mode === 'strong' ? undefined : watchLevel(keyspace),
     };
@@ -226,12 +205,12 @@ export class ChangePolls {
     for (const key of request.expired) feed.recheck(key);
     return new Promise((done) => {
       poll.wait(request.waitMs, () => {
-        poll.sent += 1;
         if (feed.hasGap) this.feeds.close(poll);
         const unreadable = request.wantsUnreadable === true ? feed.unreadable : undefined;
         const stall = { stalled: feed.isStalled, ...(unreadable && { unreadable }) };
-        const { expiriesFromMs } = feed;
-        done(feed.hasGap ? undefined : { watcher: poll.id, sent: poll.sent, expiriesFromMs, ...stall, ...feed.take() });
+        const news = feed.hasGap ? undefined : feed.take(limitAfter(request.received));
+        if (news !== undefined) poll.sent = sentAfter(request, news);
+        done(news && { watcher: poll.id, expiriesFromMs: feed.expiriesFromMs, ...stall, ...news });
       });
     });
   }
@@ -242,26 +221,17 @@ export class ChangePolls {
   }
 }
 
-function filterOf({ prefix, options }: Changes): number {
-  return scanFilter({ prefix }, undefined, options?.segment);
+/**
+ * Returns the most changes in the next reply. A client can store only the cursor at the end of a reply. So its replies have 1, 2, 4 …
+ * changes, and a client that stops anywhere keeps at least half of its work.
+ */
+function limitAfter(received: number): number {
+  return Math.min(received + 1, maxPollItems);
 }
 
-/** @throws RequestError INVALID_CURSOR */
-function readCursor(bytes: Uint8Array, filter: number): ChangesCursor {
-  let cursor: ChangesCursor;
-  try {
-    cursor = decodeChangesCursor(bytes);
-  } catch (error) {
-    if (!(error instanceof WireError)) throw error;
-    throw new RequestError('INVALID_CURSOR', 'the cursor is not valid: pass a cursor of the change feed unchanged', {
-      cause: error,
-    });
-  }
-  if (cursor.filter === filter) return cursor;
-  throw new RequestError(
-    'INVALID_CURSOR',
-    'the cursor belongs to another prefix or segment: pass the ones that the cursor was made with',
-  );
+/** See `ChangesReply.sent`. A `reset` counts, so that the feed notices if that reply is lost. */
+function sentAfter({ received }: Changes, { states = [], event }: Pick<Step, 'states' | 'event'>): number {
+  return (received + states.length + Number(event === 'reset')) % 2 ** 48;
 }
 
 /** Returns a refusal after which the listing can continue, and throws any other error. */
@@ -271,11 +241,11 @@ function asOutcome(error: unknown): { readonly outcome: 'BUSY' | 'INVALID_CURSOR
   throw error;
 }
 
-function listedState(entry: ScanEntry): KeyState {
+function listedState(entry: ScanEntry): FoundState {
   const { key, version, context, siblings = [entry] } = entry;
-  return { key, values: siblings, version, context } as KeyState;
+  return { key, values: siblings, version, context } as FoundState;
 }
 
-function withoutValues(state: KeyState): KeyState {
+function withoutValues(state: FoundState): FoundState {
   return { ...state, values: state.values.map((each) => ({ ...each, value: noBytes })) };
 }

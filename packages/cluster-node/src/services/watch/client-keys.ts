@@ -1,26 +1,20 @@
 /** The keys that one client watches in one keyspace. */
-import type { ReadState } from '@kv/wire';
 import { nameOfBytes } from '@kv/wire/internal';
 import type { Uses } from '../../base/basics.ts';
 import type { KeyWatcher } from '../../cluster/calls/long-polls.ts';
+import type { GotState } from './found-state.ts';
 import type { KeyListener, OwnerSubscriptions } from './owner-subscriptions.ts';
-import {
-  readAgain,
-  type Signal,
-  StateReader,
-  type StateReaderParts,
-  type TrackedKey,
-  type WatchContext,
-} from './state-reader.ts';
+import { readAgain, type Signal } from './signals.ts';
+import { StateReader, type StateReaderParts, type TrackedKey, type WatchContext } from './state-reader.ts';
 
-export type ClientKeysParts = StateReaderParts<ReadState> & Uses<'deadlineClock'>;
+export type ClientKeysParts = StateReaderParts<GotState> & Uses<'deadlineClock'>;
 
-export class ClientKeys implements KeyWatcher<ReadState>, KeyListener {
+export class ClientKeys implements KeyWatcher<GotState>, KeyListener {
   /** The keys that were refused for lack of memory. They stay here until the next reply reports them. */
   readonly refused: Uint8Array[] = [];
   readonly #parts: ClientKeysParts;
   readonly #owners: OwnerSubscriptions;
-  readonly #reader: StateReader<ReadState>;
+  readonly #reader: StateReader<GotState>;
   /** The first deadline of each key, in milliseconds since 1970. An expiry writes nothing, so no owner signals it. */
   readonly #deadlines = new Map<TrackedKey, number>();
 
@@ -76,7 +70,7 @@ export class ClientKeys implements KeyWatcher<ReadState>, KeyListener {
     if (tracked !== undefined) this.#reader.signal(tracked, signal);
   }
 
-  take(): ReadState[] {
+  take(): GotState[] {
     return this.#reader.take();
   }
 

@@ -83,7 +83,8 @@ describe('a cursor with one position for all members', () => {
     await putAll('1');
     await cluster.elapse(100);
     const counts: number[] = [];
-    for (const member of cluster.members.slice(1)) counts.push((await mirror.poll(member)).states.length);
+    for (const member of [...cluster.members.slice(1), ...cluster.members])
+      counts.push((await mirror.poll(member)).states.length);
     expect([mirror.contents, counts.at(-1)]).toEqual([allWith('1'), 0]);
   });
 

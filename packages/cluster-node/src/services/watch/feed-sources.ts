@@ -3,6 +3,7 @@
  *
  * - A _narrow_ feed, one of a hash tag, follows only the members that hold its range. It reads a former holder to its end.
  * - The journal of a member that has left in order is read to its end at its keeper (journal-handover.ts).
+ * - The journal of a member that was removed is lost. That is a gap, unless the other journals cover it (lost-journals.ts).
  */
 import { hashTag } from '@kv/hash-ring';
 import type { JournalPosition, TopologyKeyspace } from '@kv/wire';
@@ -11,6 +12,18 @@ import { keeperOf } from '../../cluster/topology/journal-keepers.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import { journalStart, type JournalPlace } from './brief-places.ts';
 import { type FeedCursorParts, formerAfter, type Progress } from './feed-cursor.ts';
+import { type LostJournals, maxEpochStep } from './lost-journals.ts';
+
+export interface FeedSourcesParts extends FeedCursorParts {
+  readonly lost: Pick<LostJournals, 'isCovered'>;
+}
+
+/** The keys of a feed, and what it does after a gap. */
+export interface FeedScope {
+  readonly keyspaceId: number;
+  readonly prefix: Uint8Array;
+  readonly startsNow: boolean;
+}
 
 /** One member's journal, as far as the feed has fetched it. */
 export interface Source {
@@ -19,18 +32,17 @@ export interface Source {
   isRetired: boolean;
   /** The last position of the journal. It is set once `isRetired` is true and the member has reported that position. */
   end: JournalPosition | undefined;
+  /** True if the journal is gone, and the feed goes on without it. */
+  isLost: boolean;
 }
 
-/**
- * A feed may skip one epoch and still see every member that may log entries for it. A member that lacks a range in one epoch can
- * at most be copying that range in the next, and logs nothing while it copies.
- */
-const maxEpochStep = 2;
-const afterAll: JournalPlace = { journal: 0, position: journalEnd };
+export const afterAll: JournalPlace = { journal: 0, position: journalEnd };
 
 /** True if the feed has fetched every entry that the member will ever log for it. */
-export function isFinished({ fetched, end }: Source): boolean {
-  return fetched.position === journalEnd || (fetched.journal === end?.journal && fetched.position >= end.position);
+export function isFinished({ fetched, end, isLost }: Source): boolean {
+  return (
+    isLost || fetched.position === journalEnd || (fetched.journal === end?.journal && fetched.position >= end.position)
+  );
 }
 
 /** Returns the members that hold the prefix's hash tag, if a feed may follow only those members. */
@@ -61,28 +73,39 @@ function holdersOfTag(
 export class FeedSources {
   /** The sources by member, including all members that have left after `lastFormer`. */
   readonly all: Map<string, Source> = new Map();
-  /** True if a member has removed entries that the feed has not fetched. */
+  /** True if entries are gone that the feed has not fetched, so it must begin again. */
   hasGap = false;
-  readonly #parts: FeedCursorParts;
+  /** True if a feed that starts now has skipped such entries, and has not told its client yet. It goes on with all other entries. */
+  hasSkipped = false;
+  readonly startsNow: boolean;
+  readonly #parts: FeedSourcesParts;
   readonly #keyspaceId: number;
   readonly #prefix: Uint8Array;
   #progress: Omit<Progress, 'places'>;
 
-  constructor(parts: FeedCursorParts, keyspaceId: number, prefix: Uint8Array, { places, ...progress }: Progress) {
+  constructor(
+    parts: FeedSourcesParts,
+    { keyspaceId, prefix, startsNow }: FeedScope,
+    { places, ...progress }: Progress,
+  ) {
+    this.startsNow = startsNow;
     this.#parts = parts;
     this.#keyspaceId = keyspaceId;
     this.#prefix = prefix;
     this.#progress = progress;
     for (const [member, fetched] of places) this.#add(member, fetched);
-    this.follow();
+    this.follow(places);
   }
 
   get isNarrow(): boolean {
     return this.#progress.isNarrow;
   }
 
-  /** Call it for each epoch that this member adopts. */
-  follow(): void {
+  /**
+   * Call it for each epoch that this member adopts.
+   * @param places as in {@link confirm}
+   */
+  follow(places: ReadonlyMap<string, JournalPlace>): void {
     const topology = this.#parts.topology();
     const { epoch, state } = topology;
     const keyspace = topology.keyspaceById(this.#keyspaceId);
@@ -110,8 +133,17 @@ export class FeedSources {
       const source = this.all.get(id) ?? this.#add(id, mayIgnoreOthers ? afterAll : first);
       if (!hasSeenAll) source.end = undefined;
       source.isRetired = true;
-      if (!isFinished(source) && keeperOf(state, id) === undefined) this.hasGap = true;
+      const told = places.get(id) ?? source.fetched;
+      if (isFinished({ ...source, fetched: told }) || keeperOf(state, id) !== undefined) continue;
+      source.isLost = true;
+      if (!this.#parts.lost.isCovered(id, keyspace.id, told)) this.noteGap();
     }
+  }
+
+  /** Notes that entries are gone which the feed needs. */
+  noteGap(): void {
+    if (this.startsNow) this.hasSkipped = true;
+    else this.hasGap = true;
   }
 
   /**
@@ -135,7 +167,7 @@ export class FeedSources {
   }
 
   #add(member: string, fetched: JournalPlace): Source {
-    const source = { fetched, isRetired: false, end: undefined };
+    const source = { fetched, isRetired: false, end: undefined, isLost: false };
     this.all.set(member, source);
     return source;
   }

@@ -13,7 +13,7 @@ import { memberWaitMs } from '../../cluster/calls/long-polls.ts';
 import { isVacant } from '../../cluster/topology/places.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import { askAgainMs, askMember, type AskMemberParts } from './ask-member.ts';
-import { readAgain, type Signal } from './state-reader.ts';
+import { readAgain, type Signal } from './signals.ts';
 import { watchedOwners } from './watch-level.ts';
 
 export interface KeyListener {

@@ -8,25 +8,14 @@
  * 2. If not, a read across data centres repairs the local owners. It also settles writes that were overwritten and purged.
  * 3. The entry goes to the feed like a local one.
  */
-import type { KeyState } from '@kv/wire';
 import { copyBytes, markOf } from '@kv/wire/internal';
-import type { Uses } from '../../base/basics.ts';
-import type { StateOf } from '../../base/member-state.ts';
+import type { FoundState } from './found-state.ts';
 import type { SharedReads } from './shared-reads.ts';
-import {
-  isCovered,
-  newestSender,
-  type Signal,
-  type StateReader,
-  type StateReaderParts,
-  type TrackedKey,
-  type WatchContext,
-  withSignal,
-} from './state-reader.ts';
+import { isCovered, newestSender, type Signal, withSignal } from './signals.ts';
+import type { StateReader, StateReaderParts, TrackedKey, WatchContext } from './state-reader.ts';
 
-export interface RemoteEntriesParts extends StateReaderParts<KeyState>, Uses<'clock'> {
+export interface RemoteEntriesParts extends StateReaderParts<FoundState> {
   readonly repairs: Pick<SharedReads, 'repairFrom'>;
-  readonly stateOf: StateOf;
 }
 
 interface AwaitedKey {
@@ -50,13 +39,13 @@ const spareBytes = 64 * 1024;
 export class RemoteEntries {
   readonly #parts: RemoteEntriesParts;
   readonly #context: WatchContext;
-  readonly #reader: StateReader<KeyState>;
+  readonly #reader: StateReader<FoundState>;
   readonly #keys = new Map<string, AwaitedKey>();
   /** The keys whose step is due. */
   readonly #due = new Set<AwaitedKey>();
   #checks = 0;
 
-  constructor(parts: RemoteEntriesParts, context: WatchContext, reader: StateReader<KeyState>) {
+  constructor(parts: RemoteEntriesParts, context: WatchContext, reader: StateReader<FoundState>) {
     this.#parts = parts;
     this.#context = context;
     this.#reader = reader;
@@ -66,14 +55,17 @@ export class RemoteEntries {
     return this.#keys.size;
   }
 
-  /** The entries that the cursor must not pass. */
-  *signals(): Iterable<Signal> {
-    for (const { signals, checking = [] } of this.#keys.values()) yield* [...signals, ...checking];
+  /** Calls `visit` for each entry that the cursor must not pass. */
+  forEachUntold(visit: (signal: Signal) => void): void {
+    for (const { signals, checking } of this.#keys.values()) {
+      signals.forEach(visit);
+      checking?.forEach(visit);
+    }
   }
 
   /** Returns false if there is no memory for the entry. */
   add(name: string, key: Uint8Array, signal: Signal): boolean {
-    if (isCovered(signal, this.#reader.tracked.get(name)?.last)) return true;
+    if (this.#handOver(this.#reader.tracked.get(name), signal)) return true;
     const known = this.#keys.get(name);
     if (known !== undefined) known.signals = withSignal(known.signals, signal);
     else {
@@ -87,10 +79,10 @@ export class RemoteEntries {
   }
 
   /** Drops the entries that the feed's last read of this key has covered. */
-  answered({ name, last }: TrackedKey): void {
-    const awaited = this.#keys.get(name);
+  answered(tracked: TrackedKey): void {
+    const awaited = this.#keys.get(tracked.name);
     if (awaited === undefined) return;
-    awaited.signals = awaited.signals.filter((signal) => !isCovered(signal, last));
+    awaited.signals = awaited.signals.filter((signal) => !this.#handOver(tracked, signal));
     this.#dropIfDone(awaited);
   }
 
@@ -104,6 +96,13 @@ export class RemoteEntries {
 
   close(): void {
     for (const awaited of this.#keys.values()) this.#drop(awaited);
+  }
+
+  /** Returns true if a read has covered the entry. The reader then holds the cursor back until the state is delivered. */
+  #handOver(tracked: TrackedKey | undefined, signal: Signal): boolean {
+    if (tracked === undefined || !isCovered(signal, tracked.last)) return false;
+    this.#reader.signal(tracked, signal);
+    return true;
   }
 
   #pump(): void {
@@ -122,14 +121,16 @@ export class RemoteEntries {
     if (step === 'repair' && senders.length === 0) return;
     [awaited.checking, awaited.signals] = [signals, []];
     this.#checks += 1;
-    const hasArrived = await (step === 'read'
-      ? this.#findsAll(awaited, signals)
+    const found = await (step === 'read'
+      ? this.#findAll(awaited, signals)
       : repairs.repairFrom(newestSender(senders) ?? senders[0]?.from, this.#context.keyspaceId, key));
     this.#checks -= 1;
+    const hasArrived = found !== undefined;
+    const hasRemoteValue = step === 'repair' && hasArrived && found.values.length > 0;
     if (this.#keys.get(name) === awaited) {
       const tracked = hasArrived ? this.#reader.track(name, key) : undefined;
       if (tracked === undefined) awaited.signals = awaited.signals.reduce(withSignal, signals);
-      else for (const signal of signals) this.#reader.signal(tracked, signal);
+      else for (const signal of signals) this.#reader.signal(tracked, { ...signal, hasRemoteValue });
       [awaited.checking, awaited.step] = [undefined, hasArrived ? 'read' : 'repair'];
       if (step === 'read' && !hasArrived) this.#due.add(awaited);
       this.#dropIfDone(awaited);
@@ -137,12 +138,13 @@ export class RemoteEntries {
     this.#pump();
   }
 
-  #findsAll({ name, key }: AwaitedKey, signals: readonly Signal[]): Promise<boolean> {
-    const { keyspaceId } = this.#context;
+  /** Resolves to the local state if it covers all of these entries. */
+  #findAll({ name, key }: AwaitedKey, signals: readonly Signal[]): Promise<FoundState | undefined> {
+    const { keyspaceId, codecs } = this.#context;
     return new Promise((resolve) => {
-      const done = (state: KeyState | undefined): void =>
-        resolve(state !== undefined && signals.every((signal) => isCovered(signal, markOf(state))));
-      this.#parts.reads.read({ keyspaceId, key, name, askFirst: undefined, confirms: false, done });
+      const done = (state: FoundState | undefined): void =>
+        resolve(state && signals.every((signal) => isCovered(signal, markOf(state))) ? state : undefined);
+      this.#parts.reads.read({ keyspaceId, key, name, askFirst: undefined, confirms: false, codecs, done });
     });
   }
 

@@ -8,7 +8,7 @@
  * For a prefix the signals are the entries of the members' journals (change-polls.ts, replica/watch/journal.ts), and the keys are read
  * in batches (batched-reads.ts).
  */
-import type { Changes, ChangesReply, KeyPoll, ReadState, WatchReply } from '@kv/wire';
+import type { Changes, ChangesReply, KeyPoll, WatchReply } from '@kv/wire';
 import { RequestError } from '../../base/errors.ts';
 import type { IsGone } from '../../base/forget-members.ts';
 import { KeyPolls } from '../../cluster/calls/long-polls.ts';
@@ -16,11 +16,16 @@ import type { Service } from '../../cluster/service.ts';
 import { BatchedReads, type BatchedReadsParts } from './batched-reads.ts';
 import { ChangePolls, type ChangePollsParts, type WatchClient } from './change-polls.ts';
 import { ClientKeys, type ClientKeysParts } from './client-keys.ts';
+import { type GotState, packedIn } from './found-state.ts';
+import { LostJournals, type LostJournalsParts } from './lost-journals.ts';
 import { OwnerSubscriptions } from './owner-subscriptions.ts';
 import { QuietFeeds } from './quiet-feeds.ts';
 import { SharedReads, type SharedReadsParts } from './shared-reads.ts';
 
-type WatchesParts = Omit<ChangePollsParts, 'reads' | 'repairs' | 'quiet'> & BatchedReadsParts & SharedReadsParts;
+type WatchesParts = Omit<ChangePollsParts, 'reads' | 'repairs' | 'quiet' | 'lost'> &
+  BatchedReadsParts &
+  LostJournalsParts &
+  SharedReadsParts;
 
 /** Counts the watches of one member's clients. */
 export interface WatchLoad {
@@ -35,8 +40,9 @@ export class Watches implements Service {
   readonly #reads: SharedReads;
   readonly #batchedReads: BatchedReads;
   readonly #watcherParts: ClientKeysParts;
-  readonly #keys: KeyPolls<ReadState, ClientKeys>;
+  readonly #keys: KeyPolls<GotState, ClientKeys>;
   readonly #changes: ChangePolls;
+  readonly #lost: LostJournals;
   /** The subscriptions at the owners, by keyspace id. */
   readonly #owners = new Map<number, OwnerSubscriptions>();
   #isStopped = false;
@@ -47,12 +53,14 @@ export class Watches implements Service {
     this.#parts = parts;
     this.#reads = new SharedReads(parts);
     this.#batchedReads = new BatchedReads(parts, this.#reads);
-    this.#watcherParts = { clock, deadlineClock, topology, reads: this.#reads };
+    this.#watcherParts = { clock, deadlineClock, self, stateOf, topology, reads: this.#reads };
+    this.#lost = new LostJournals(parts);
     this.#changes = new ChangePolls({
       ...{ clock, follower, handshake, options, peers, random, ready, stateOf, timers, topology },
       deadlines,
       exactMembers,
       self,
+      lost: this.#lost,
       repairs: this.#reads,
       quiet: new QuietFeeds(parts, () => this.#changes.feeds.size),
       reads: this.#batchedReads,
@@ -73,12 +81,20 @@ export class Watches implements Service {
 
   /** Calls `done` once. */
   pollKeys(client: WatchClient, poll: KeyPoll, done: (reply: WatchReply) => void): void {
-    const { keyspaceId, memory } = client;
+    const { keyspaceId, memory, codecs } = client;
     const create = (wake: () => void): ClientKeys =>
-      new ClientKeys(this.#watcherParts, this.#ownersIn(keyspaceId), { keyspaceId, memory, wake });
+      new ClientKeys(this.#watcherParts, this.#ownersIn(keyspaceId), { keyspaceId, memory, codecs, wake });
     this.#keys.serve(client, poll, create, ({ watcher, sent }, states, keys) => {
       const refused = keys?.refused.splice(0).map((key) => ({ key, ...noRoom })) ?? [];
-      done({ type: 'watch-reply', watcher, sent, states, refused, stalled: keys?.isStalled === true });
+      done({
+        type: 'watch-reply',
+        watcher,
+        sent,
+        states,
+        refused,
+        stalled: keys?.isStalled === true,
+        ...packedIn(states),
+      });
     });
   }
 
@@ -94,6 +110,7 @@ export class Watches implements Service {
   }
 
   tick(): void {
+    this.#lost.tick();
     this.#keys.tick();
     this.#changes.feeds.tick();
     this.#reads.tick();
@@ -102,6 +119,7 @@ export class Watches implements Service {
 
   /** Waiting polls are answered, so that a revoked token or a dropped keyspace ends its watches at once. */
   onTopology(): void {
+    this.#lost.onTopology();
     for (const [keyspaceId, owners] of this.#owners) {
       owners.onTopology();
       if (this.#parts.topology().keyspaceById(keyspaceId) === undefined) this.#owners.delete(keyspaceId);

@@ -9,7 +9,7 @@ it('watchers share a repairing read across data centres, unless that read began 
     coordinator: { get: (_: unknown, __: unknown, refused: () => void) => refusals.push(refused) },
     topology: () => ({ keyspaceById: () => ({ name: 'orders' }) }),
   } as unknown as SharedReadsParts);
-  const ask = async (): Promise<Promise<boolean>[]> => {
+  const ask = async (): Promise<Promise<unknown>[]> => {
     const asked = Array.from({ length: 100 }, () => reads.repairFrom('owner', 1, Uint8Array.of(1)));
     await setImmediate();
     return asked;
@@ -18,7 +18,7 @@ it('watchers share a repairing read across data centres, unless that read began 
   for (const [index, asked] of [early, late].entries()) {
     expect(refusals).toHaveLength(index + 1);
     refusals[index]!(new RequestError('NOT_READY', 'it is starting'));
-    expect(await Promise.all(asked)).not.toContain(true);
+    expect(new Set(await Promise.all(asked))).toEqual(new Set([undefined]));
     await setImmediate();
   }
   expect(refusals).toHaveLength(2);

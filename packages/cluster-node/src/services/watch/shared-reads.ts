@@ -5,7 +5,6 @@
  * A member runs one such read of a key at a time, for all watchers that asked before it began. Reads of a key that keeps changing are
  * spaced out, so that they do not outbid its writers.
  */
-import type { KeyState, ReadState, WatchedValue } from '@kv/wire';
 import { nameOfBytes } from '@kv/wire/internal';
 import type { Uses } from '../../base/basics.ts';
 import { RequestError } from '../../base/errors.ts';
@@ -14,6 +13,7 @@ import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import type { Coordinator } from '../../coordinator/coordinator.ts';
 import { knownKeyspace } from '../../coordinator/request/request-plan.ts';
 import type { RecordCopy } from '../anti-entropy/record-copy.ts';
+import { type FoundState, type GotState, ownersHeardIn } from './found-state.ts';
 import { watchLevel } from './watch-level.ts';
 
 export interface SharedReadsParts extends Uses<'clock' | 'timers'> {
@@ -22,7 +22,7 @@ export interface SharedReadsParts extends Uses<'clock' | 'timers'> {
   readonly topology: () => PlacedTopology;
 }
 
-export interface SharedRead<State extends KeyState = ReadState> {
+export interface SharedRead<State extends FoundState = GotState> {
   readonly keyspaceId: number;
   readonly key: Uint8Array;
   /** The name of the key. See `nameOfBytes`. */
@@ -31,11 +31,13 @@ export interface SharedRead<State extends KeyState = ReadState> {
   readonly askFirst: string | undefined;
   /** In a strong keyspace: run a consensus round first. If the read then misses a value, only new accepts can commit that value. */
   readonly confirms: boolean;
+  /** The codecs in which the value may stay. */
+  readonly codecs: readonly number[] | undefined;
   /** Gets undefined if the read failed. */
   readonly done: (state: State | undefined) => void;
 }
 
-export interface Reads<State extends KeyState> {
+export interface Reads<State extends FoundState> {
   /** Starts a read that begins after this call. `done` is never called synchronously. */
   read(read: SharedRead<State>): void;
 }
@@ -55,10 +57,10 @@ const maxPauseMs = 50;
 /** The timeout is shorter than that of a get, because a watcher runs a limited number of reads, and a failing one delays the others. */
 const timeoutMs = 2000;
 
-export class SharedReads implements Reads<ReadState> {
+export class SharedReads implements Reads<GotState> {
   readonly #parts: SharedReadsParts;
   readonly #queues = new Map<string, ReadQueue>();
-  readonly #repairs = new Map<string, Promise<boolean>>();
+  readonly #repairs = new Map<string, Promise<GotState | undefined>>();
 
   constructor(parts: SharedReadsParts) {
     this.#parts = parts;
@@ -73,9 +75,9 @@ export class SharedReads implements Reads<ReadState> {
 
   /**
    * Reads a key from a majority of all owners, including `askFirst`, so that read repair updates the other owners.
-   * Resolves to false on failure.
+   * Resolves to undefined on failure.
    */
-  async repairFrom(askFirst: string | undefined, keyspaceId: number, key: Uint8Array): Promise<boolean> {
+  async repairFrom(askFirst: string | undefined, keyspaceId: number, key: Uint8Array): Promise<GotState | undefined> {
     const id = `${askFirst}/${keyspaceId}/${nameOfBytes(key)}`;
     // A running read may have begun before the write. The callers that wait for it share the next one.
     await this.#repairs.get(id);
@@ -85,12 +87,16 @@ export class SharedReads implements Reads<ReadState> {
     return repair;
   }
 
-  async #repair(askFirst: string | undefined, keyspaceId: number, key: Uint8Array): Promise<boolean> {
+  async #repair(askFirst: string | undefined, keyspaceId: number, key: Uint8Array): Promise<GotState | undefined> {
     try {
       const { name: keyspace } = knownKeyspace(this.#parts.topology(), keyspaceId);
-      return (await this.#state({ keyspace, key, level: 'quorum', sloppy: false, askFirst })) !== undefined;
+      const state = await this.#state({ keyspace, key, level: 'quorum', sloppy: false, askFirst });
+      if (askFirst === undefined || state?.values.length !== 0) return state;
+      // The key may seem to have no value only because that owner's answer is missing.
+      const wasAsked = state.receipt.replicas.some(({ replica }) => replica === askFirst);
+      return wasAsked && !ownersHeardIn(state).includes(askFirst) ? undefined : state;
     } catch (error) {
-      if (error instanceof RequestError) return false;
+      if (error instanceof RequestError) return undefined;
       throw error;
     }
   }
@@ -113,7 +119,7 @@ export class SharedReads implements Reads<ReadState> {
   async #run(queue: ReadQueue): Promise<void> {
     const reads = queue.waiting;
     queue.waiting = [];
-    let state: ReadState | undefined;
+    let state: GotState | undefined;
     try {
       state = await this.#get(reads);
     } catch (error) {
@@ -126,31 +132,32 @@ export class SharedReads implements Reads<ReadState> {
   }
 
   /** @throws RequestError */
-  async #get(reads: readonly SharedRead[]): Promise<ReadState | undefined> {
+  async #get(reads: readonly SharedRead[]): Promise<GotState | undefined> {
     const { records, topology } = this.#parts;
-    const { keyspaceId, key, askFirst } = reads.at(-1) as SharedRead;
+    const { keyspaceId, key, codecs: accepted } = reads.at(-1) as SharedRead;
+    const askFirst = reads.findLast((read) => read.askFirst !== undefined)?.askFirst;
+    const codecs = accepted?.filter((codec) => reads.every((read) => read.codecs?.includes(codec) === true));
     if (reads.some(({ confirms }) => confirms)) {
       const recordKey = { keyspaceId, key, partition: topology().partitionOf(key), epoch: topology().epoch };
       if (!(await records.confirm(recordKey))) return undefined;
     }
     const keyspace = knownKeyspace(topology(), keyspaceId);
     const quorum = keyspace.mode === 'strong' ? {} : { level: watchLevel(keyspace), sloppy: false, askFirst };
-    return this.#state({ keyspace: keyspace.name, key, ...quorum });
+    return this.#state({ keyspace: keyspace.name, key, codecs, ...quorum });
   }
 
   /** @throws RequestError */
-  async #state(asked: GetRequest): Promise<ReadState | undefined> {
+  async #state(asked: GetRequest): Promise<GotState | undefined> {
     const request = { ...asked, timeoutMs, isForWatch: true };
     const result = await new Promise<GetResult>((done, refused) => this.#parts.coordinator.get(request, done, refused));
     return stateOf(asked.key, result);
   }
 }
 
-function stateOf(key: Uint8Array, result: GetResult): ReadState | undefined {
-  const { outcome, receipt } = result;
+function stateOf(key: Uint8Array, result: GetResult): GotState | undefined {
+  const { outcome, receipt, laterWrite } = result;
   if (outcome !== 'found' && outcome !== 'absent' && outcome !== 'siblings') return undefined;
-  const values: readonly WatchedValue[] =
-    outcome === 'siblings' ? result.siblings : outcome === 'found' ? [result] : [];
+  const values: FoundState['values'] = outcome === 'siblings' ? result.siblings : outcome === 'found' ? [result] : [];
   const version = outcome === 'siblings' ? values.at(-1)?.version : result.version;
-  return { key, values, version, context: result.context, receipt } as ReadState;
+  return { key, values, version, context: result.context, receipt, laterWrite } as GotState;
 }

@@ -14,8 +14,6 @@ export interface ServerEvent {
 export interface EventBatch {
   readonly events: readonly ServerEvent[];
   readonly stalled: boolean;
-  /** The memory that the stream keeps until its next batch. */
-  readonly heldBytes?: number;
 }
 
 /**
@@ -45,19 +43,17 @@ export async function eventStream(
 ): Promise<Response> {
   const { bytes } = share;
   let isCancelled = false;
-  let heldBytes = 0;
   const nextChunk = async (): Promise<Buffer<ArrayBuffer>> => {
-    share.force(bytes + heldBytes);
+    share.force(bytes);
     const batch = await poll();
     const chunk = Buffer.from(batchText(batch));
-    heldBytes = batch.heldBytes ?? 0;
-    if (chunk.length > smallBatchBytes && !share.resize(bytes + heldBytes + smallBatchBytes)) {
+    if (chunk.length > smallBatchBytes && !share.resize(bytes + smallBatchBytes)) {
       throw new RequestError(
         'BUSY',
         'the memory for watches is full of events that clients have not read yet: resume with Last-Event-ID',
       );
     }
-    share.force(bytes + heldBytes + chunk.length);
+    share.force(bytes + chunk.length);
     return chunk;
   };
   // `start` pops the chunk from this array, because its closure would keep the chunk alive as long as the stream.

@@ -130,7 +130,11 @@ describe('GET …/changes', () => {
     expect(event).toMatchObject({ type: 'set', key: 'new', length: 3 });
     expect(event).not.toHaveProperty('value');
     await stream.close();
-    expect(await codeOf(`pages/changes?segment=0/2&cursor=${stream.lastId}`)).toEqual([400, 'INVALID_CURSOR']);
+    // A cursor is valid for a segment inside its own, and not for a wider one.
+    await (await open(0, 'pages/changes?segment=0/2', stream.lastId)).close();
+    await using fresh = await open(0, 'pages/changes?segment=0/2&start=now');
+    await fresh.next();
+    expect(await codeOf(`pages/changes?cursor=${fresh.lastId}`)).toEqual([400, 'INVALID_CURSOR']);
     for (const query of ['changes?segment=8/8', 'keys?segment=1', 'changes?start=then']) {
       expect(await codeOf(`pages/${query}`)).toEqual([400, 'INVALID_PARAMETER']);
     }

@@ -34,8 +34,6 @@ type Poll = (entrance: Entrance, sender: Sender, keyspace: TopologyKeyspace | un
 const waitMs = 5000;
 /** The memory of an idle stream without its watcher: socket, parser, request and response. */
 const streamBytes = 18 * 1024;
-/** The memory limit for the expiry times that one stream of changes tracks beside a node of release 11. */
-const maxDeadlineBytes = 2 * 1024 * 1024;
 
 export function addWatchRoutes(app: Hono<{ Bindings: HttpBindings }>, dependencies: WatchRoutesDependencies): void {
   const serve = (env: HttpBindings, path: string, operation: Operation, poll: Poll): Promise<Response> =>
@@ -139,11 +137,11 @@ function feedOptionsOf(parameters: ReadonlyMap<string, string>): FeedOptions {
 /** @throws Problem INVALID_CURSOR */
 function changePolls(prefix: Uint8Array, feed: FeedOptions, encoding: Encoding, cursor: string | undefined): Poll {
   const encode = (bytes: Uint8Array): string => Buffer.from(bytes).toString('base64url');
-  const follower = new ChangesFollower({ prefix, feed, cursor, encode, decode: cursorOf, maxBytes: maxDeadlineBytes });
+  const follower = new ChangesFollower({ prefix, feed, cursor, encode, decode: cursorOf });
   let isFirst = true;
   return async (entrance, sender) => {
     // The first poll does not wait, so that the client gets the status line at once.
-    const poll = follower.nextPoll(Date.now(), isFirst ? 0 : waitMs);
+    const poll = follower.nextPoll(isFirst ? 0 : waitMs);
     isFirst = false;
     const reply = await ask(entrance, sender, poll, ['changes-reply']);
     const events: ServerEvent[] = [];
@@ -156,12 +154,12 @@ function changePolls(prefix: Uint8Array, feed: FeedOptions, encoding: Encoding, 
       events.push({ id: next === id ? undefined : next, data: stateText(state, encoding, lengths[at]) });
       id = next;
     }
-    for (const type of follower.eventsFor(follower.end(reply, Date.now())))
-      events.push({ data: JSON.stringify({ type }) });
+    for (const type of follower.eventsOf(reply)) events.push({ data: JSON.stringify({ type }) });
+    follower.end(reply, Date.now());
     // Only the last event carries the advanced cursor. It is sent even without data, so that the cursor of a quiet prefix stays fresh.
     const data = events.pop()?.data;
     events.push({ id: follower.cursorText, data });
-    return { events, stalled: reply.stalled, heldBytes: follower.heldBytes };
+    return { events, stalled: reply.stalled };
   };
 }
 

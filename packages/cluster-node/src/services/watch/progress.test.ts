@@ -1,0 +1,69 @@
+/** A job that takes some changes in each run, and continues from its last cursor. */
+// @module-tag thorough
+import { afterEach, expect, it } from 'vitest';
+import { TestMirror } from '../../testing/test-mirror.ts';
+import { a, asIfLarge, cluster, start } from '../../testing/watched-cluster.ts';
+
+const changesKeptMs = 3_600_000;
+const [count, perRun] = [160, 20];
+afterEach(() => cluster.close());
+
+async function writeAll(keyspace: string, bytes: number) {
+  for (let from = 0; from < count; from += 20) {
+    const keys = Array.from({ length: 20 }, (_, index) => `k${from + index}`);
+    const text = 'x'.repeat(bytes);
+    await Promise.all(
+      keys.map((key) =>
+        keyspace === 'strong' ? cluster.change(a, key, text) : cluster.put(a, key, text, { keyspace }),
+      ),
+    );
+  }
+}
+
+/** Returns the number of runs. A run that stops inside a reply keeps the cursor of the reply before. */
+async function runsToGetAll(keyspace: string, first: Uint8Array | undefined): Promise<number> {
+  const seen = new Set<string>();
+  let [cursor, runs] = [first, 0];
+  for (; seen.size < count && runs < 100; runs += 1) {
+    const job = Object.assign(new TestMirror(cluster, keyspace), { cursor });
+    for (let left = perRun; left > 0 && seen.size < count;) {
+      const { states } = await job.poll(cluster.members[runs % cluster.members.length]!, 2000);
+      for (const { key } of states.slice(0, left)) seen.add(Buffer.from(key).toString());
+      if (states.length <= left) ({ cursor } = job);
+      left -= states.length;
+    }
+  }
+  return runs;
+}
+
+it.each([
+  ['default', 10, {}],
+  ['default', 20_000, {}],
+  ['default', 10, asIfLarge],
+  ['strong', 10, {}],
+  ['siblings', 10, {}],
+])(
+  'keeps half of its work in the listing and in the journals of %s, with values of %i bytes',
+  async (keyspace, bytes, settings) => {
+    const keyspaces = [
+      { name: 'strong', replicas: 3, mode: 'strong', changesKeptMs },
+      { name: 'siblings', replicas: 3, conflict: 'siblings', changesKeptMs },
+    ] as const;
+    await start({ ...settings, members: 5, keyspaces });
+    const { cursor } = await new TestMirror(cluster, keyspace).catchUp(a);
+    await writeAll(keyspace, bytes);
+    await cluster.elapse(1000);
+    for (const first of [undefined, cursor])
+      expect(await runsToGetAll(keyspace, first)).toBeLessThanOrEqual((2 * count) / perRun);
+  },
+);
+
+it('gets small replies after a quiet time too', async () => {
+  await start();
+  const mirror = await new TestMirror(cluster).catchUp(a);
+  for (let poll = 0; poll < 12; poll += 1) await mirror.poll(a);
+  await writeAll('default', 1);
+  const sizes: number[] = [];
+  while (sizes.length < 5) sizes.push((await mirror.poll(a)).states.length);
+  expect(sizes).toEqual([1, 2, 4, 8, 16]);
+});
