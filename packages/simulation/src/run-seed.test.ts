@@ -63,7 +63,7 @@ const cleanRuns = new Map<string, Promise<SeedResult>>();
  */
 function runClean(scenario: ScenarioName, seed: number, asFor?: PlantedBug): Promise<SeedResult> {
   const bug = asFor && harmless(asFor);
-  const name = `${scenario} ${seed} ${bug?.name} ${bug?.needsSplits} ${bug?.needsOneCopy} ${bug?.createClient?.name}`;
+  const name = `${scenario} ${seed} ${bug?.name} ${bug?.needsSplits} ${bug?.needsOneCopy} ${bug?.needsLostNodes} ${bug?.needsFeedFromNow} ${bug?.createClient?.name}`;
   return cleanRuns.getOrInsertComputed(name, () => runSeed({ scenario, seed, bug }));
 }
 

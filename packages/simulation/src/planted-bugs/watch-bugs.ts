@@ -2,7 +2,7 @@
 import type { GetResult } from '@kv/cluster-node';
 import { decodeChangesCursor, encodeChangesCursor, nameOfBytes } from '@kv/wire/internal';
 import type { PlantedBug } from '../scenario/planted-bug.ts';
-import { withParts } from '../watches/watch-parts.ts';
+import { withFormerMembers, withParts, withPolls } from '../watches/watch-parts.ts';
 
 function withoutListing(cursor: Uint8Array): Uint8Array {
   const { listing: _, ...following } = decodeChangesCursor(cursor);
@@ -51,17 +51,9 @@ export const watchReadsOneOwner: PlantedBug = {
 export const skipsPurgedDeletions: PlantedBug = {
   name: 'skips-purged-deletions',
   wrong: 'does not tell a watcher of a deletion whose tombstone was purged before the watcher came back',
-  strategies: (defaults) => ({
-    ...defaults,
-    watches(parts) {
-      const watches = defaults.watches(parts);
-      const poll = watches.pollChanges.bind(watches);
-      watches.pollChanges = async (client, request) => {
-        const reply = await poll(client, request);
-        return { ...reply, states: reply.states.filter(({ version }) => version !== undefined) };
-      };
-      return watches;
-    },
+  strategies: withPolls((poll) => async (client, request) => {
+    const reply = await poll(client, request);
+    return { ...reply, states: reply.states.filter(({ version }) => version !== undefined) };
   }),
 };
 
@@ -105,28 +97,10 @@ export const skipsTrimmedEntries: PlantedBug = {
   })),
 };
 
-const withoutFormerMembers = withParts(({ topology }) => ({
-  topology() {
-    const real = topology();
-    const { elastic } = real.state;
-    const state = elastic === undefined ? real.state : { ...real.state, elastic: { ...elastic, former: [] } };
-    // Pretend that former members are still known, because a cursor that names an unknown member would also reset the watcher.
-    const member = (id: string): ReturnType<typeof real.member> =>
-      real.member(id) ?? (elastic?.former.includes(id) === true ? state.members[0] : undefined);
-    return new Proxy(real, {
-      get(target, name) {
-        if (name === 'member') return member;
-        const field: unknown = name === 'state' ? state : Reflect.get(target, name);
-        return typeof field === 'function' ? (field.bind(target) as unknown) : field;
-      },
-    });
-  },
-}));
-
 export const forgetsDepartures: PlantedBug = {
   name: 'forgets-departures',
   wrong: 'does not read the journal of a member that has left',
-  strategies: withoutFormerMembers,
+  strategies: withFormerMembers(() => false),
 };
 
 /** The journal entry is stored in a separate write after the record, so a crash or a read between the two writes misses the entry. */
@@ -163,7 +137,6 @@ export const logsNoExpiry: PlantedBug = {
     deadlines(parts) {
       const indexes = defaults.deadlines(parts);
       const tick = indexes.tick.bind(indexes);
-      // The indexes are still built. Otherwise the clients would keep track of the deadlines, and hide the bug.
       indexes.tick = () => {
         for (const { keyspaceId } of parts.journals.all())
           Object.assign(indexes.of(keyspaceId) ?? {}, { tick: () => undefined });
@@ -177,18 +150,10 @@ export const logsNoExpiry: PlantedBug = {
 export const resetsAtExpiry: PlantedBug = {
   name: 'resets-at-expiry',
   wrong: 'lists all keys again instead of reporting that a value is gone',
-  strategies: (defaults) => ({
-    ...defaults,
-    watches(parts) {
-      const watches = defaults.watches(parts);
-      const poll = watches.pollChanges.bind(watches);
-      watches.pollChanges = async (client, request) => {
-        const reply = await poll(client, request);
-        if (reply.states.every(({ values }) => values.length > 0)) return reply;
-        const { cursor: _, ...anew } = request;
-        return { ...(await poll(client, anew)), event: 'reset' };
-      };
-      return watches;
-    },
+  strategies: withPolls((poll) => async (client, request) => {
+    const reply = await poll(client, request);
+    if (reply.states.every(({ values }) => values.length > 0)) return reply;
+    const { cursor: _, ...anew } = request;
+    return { ...(await poll(client, anew)), event: 'reset' };
   }),
 };

@@ -14,6 +14,8 @@ export interface PermanentFailuresDependencies {
   readonly random: SeededRandom;
   /** The probability that a node dies. It must be 0 if a guarantee depends on one node alone. */
   readonly deathChance: number;
+  /** True if an operator removes the node. Default: healing does. */
+  readonly byOperator?: boolean;
 }
 
 type MemberChange = Parameters<ClusterNode['changeMembers']>[0];
@@ -89,13 +91,13 @@ export class PermanentFailures {
 
   /** @param replacement the server that gets the dead member's ranges. Absent: the other members share them. */
   #ask(dead: SimulatedNode, replacement: Recruit | undefined): void {
-    const { world, cluster, random } = this.#dependencies;
+    const { world, cluster, random, byOperator = false } = this.#dependencies;
     const { name } = dead.machine;
     // Remove the node as healing does, because a second node may be stopped permanently. Healing continues in that
     // case, but unlike an operator it never accepts the loss of a majority.
     const change: MemberChange =
       replacement === undefined
-        ? { kind: 'remove', name, isHealing: true }
+        ? { kind: 'remove', name, isHealing: !byOperator }
         : { kind: 'join', member: { ...replacement, weight: 1 }, instead: name };
     const asked = random.pick([...cluster.nodes.values()]).node;
     let isOver = false;

@@ -45,6 +45,10 @@ export interface PlantedBug extends Replacements {
   readonly needsOneCopy?: boolean;
   /** True if the bug shows only where sibling contexts are trimmed. */
   readonly needsShortContexts?: boolean;
+  /** True if the bug shows only where nodes are lost while a watcher is away. */
+  readonly needsLostNodes?: boolean;
+  /** True if the bug shows only to a feed that skips the listing. */
+  readonly needsFeedFromNow?: boolean;
 }
 
 /** The scenario in which the tests search for a bug. */
@@ -60,9 +64,11 @@ export function harmless({
   needsOneCopy = false,
   needsNeighbours = false,
   needsShortContexts = false,
+  needsLostNodes = false,
+  needsFeedFromNow = false,
 }: PlantedBug): PlantedBug {
   const settings = { ...(within && { within }), ...(createClient && { createClient: createClientWith }) };
-  const needs = { needsSplits, needsOneCopy, needsNeighbours, needsShortContexts };
+  const needs = { needsSplits, needsOneCopy, needsNeighbours, needsShortContexts, needsLostNodes, needsFeedFromNow };
   return { name: 'none', wrong: 'does nothing wrong', ...settings, ...needs };
 }
 
@@ -97,4 +103,9 @@ export function hasShortContexts(scenario: ScenarioName, bug: PlantedBug | undef
 /** A run with a planted bug begins with one replica if, and only if, the bug needs that. */
 export function oneCopyShareOf(scenario: ScenarioName, bug: PlantedBug | undefined): number {
   return bug === undefined ? (scenarios[scenario].oneCopy ?? 0) : Number(bug.needsOneCopy === true);
+}
+
+/** A run with a planted bug loses nodes at its end if, and only if, the bug needs that. */
+export function lostNodesShareOf(scenario: ScenarioName, bug: PlantedBug | undefined): number {
+  return bug === undefined ? (scenarios[scenario].losesNodes ?? 0) : Number(bug.needsLostNodes === true);
 }

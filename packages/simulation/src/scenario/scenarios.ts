@@ -23,6 +23,8 @@ export interface Scenario {
   readonly watched?: number;
   /** True if one member sends watchers no signals while there are faults, see `watches/watch-witness.ts`. */
   readonly hasSilentMember?: boolean;
+  /** The share of seeds in which nodes are lost while a watcher is away, see `lost-nodes.ts`. */
+  readonly losesNodes?: number;
   /** The share of seeds in which servers join and leave. */
   readonly moving?: number;
   /** The share of those seeds in which nodes join on a shared host. Seeds with wrong clocks have no such joins. */
@@ -109,7 +111,7 @@ export const scenarios: Readonly<Record<ScenarioName, Scenario>> = {
     bank: 0.3,
     hasRareUses: true,
   },
-  watch: { keyspaces: ['eventual'], faults: true, moving: 0.3, splitting: 0.3, watched: 1 },
+  watch: { keyspaces: ['eventual'], faults: true, moving: 0.3, splitting: 0.3, watched: 1, losesNodes: 0.3 },
   'strong-watch': { keyspaces: ['strong'], faults: true, splitting: 0.3, watched: 1, hasSilentMember: true },
   calm: { keyspaces: ['eventual', 'strong', 'siblings'], faults: false },
   membership: {

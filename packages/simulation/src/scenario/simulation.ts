@@ -13,6 +13,7 @@ import { readStoredCopies } from '../cluster/stored-copies.ts';
 import type { KeyspaceHistory, StoredCopy, Violation } from '../history/history.ts';
 import { configOf, keysOf, type KeyspaceOptions } from '../options/keyspace-options.ts';
 import { needsLeaps, purgesTombstones } from '../options/purge-options.ts';
+import { loseNodes, withAbsentWatcher } from './lost-nodes.ts';
 import { WatchWitness } from '../watches/watch-witness.ts';
 import { Watchers } from '../watches/watchers.ts';
 import { totalPowerLoss } from '../world/disk/crash.ts';
@@ -34,7 +35,15 @@ import { MembershipChanges, type Risks } from './membership-changes.ts';
 import { Nemesis } from './nemesis.ts';
 import { drawCopies } from './one-copy.ts';
 import { calmed, type ScenarioOptions, toleratesLoss, watched, withAbsentSince, withShortContexts } from './options.ts';
-import { bankShareOf, hasShortContexts, type PlantedBug, sdkOf, sharingShareOf, splitShareOf } from './planted-bug.ts';
+import {
+  bankShareOf,
+  hasShortContexts,
+  lostNodesShareOf,
+  type PlantedBug,
+  sdkOf,
+  sharingShareOf,
+  splitShareOf,
+} from './planted-bug.ts';
 import { Probes } from './probes.ts';
 import { Recorder } from './recorder.ts';
 import { Renames } from './renames.ts';
@@ -86,6 +95,7 @@ export class Simulation {
   readonly #scanners: readonly ScanClient[];
   readonly #lockers: Lockers | undefined;
   readonly #renames: Renames | undefined;
+  readonly #losesNodes: boolean;
   readonly #watchers: Watchers | undefined;
   readonly #witnesses: Witnesses;
   readonly #administrator: Administrator;
@@ -110,9 +120,12 @@ export class Simulation {
     const hasRareUses = (bug === undefined || bug.within === 'mixed') && scenarios[scenario].hasRareUses === true;
     const split = withSplits(drawCopies(random, scenario, bug), random, splitShareOf(scenario, bug));
     const usual = hasShortContexts(scenario, bug) ? withShortContexts(split, random.fork('contexts')) : split;
-    const copiesMove = random.fork('moving').chance(moving) || usual.cluster.oneCopy?.growsAfterShare !== undefined;
+    this.#losesNodes = random.fork('loses-nodes').chance(lostNodesShareOf(scenario, bug));
+    const copiesMove =
+      random.fork('moving').chance(moving) || this.#losesNodes || usual.cluster.oneCopy?.growsAfterShare !== undefined;
     const plain = hasRareUses ? withAbsentSince(usual, random.fork('absent-since')) : usual;
-    const drawn = isWatched ? watched(plain, random.fork('changes'), bug === undefined) : plain;
+    const journalled = isWatched ? watched(plain, random.fork('changes'), bug === undefined) : plain;
+    const drawn = this.#losesNodes ? withAbsentWatcher(journalled) : journalled;
     const focus = hasFocus && usual.cluster.oneCopy === undefined ? drawFocus(random.fork('focus')) : undefined;
     const options = faults ? withFocus(drawn, focus) : calmed(drawn);
     const clocks = () => [...this.#cluster.allNodes.values()].map(({ machine }) => machine.wallClock);
@@ -161,7 +174,14 @@ export class Simulation {
     this.#watchers =
       witness &&
       new Watchers(
-        { ...shared, random: random.fork('watchers'), witness, hasSilentMember, mayNarrow: bug === undefined },
+        {
+          ...shared,
+          random: random.fork('watchers'),
+          witness,
+          hasSilentMember,
+          mayNarrow: bug === undefined,
+          startsNow: bug?.needsFeedFromNow === true,
+        },
         options.keyspaces,
       );
     const create = sdkOf(scenario, bug);
@@ -324,6 +344,7 @@ export class Simulation {
     const finalReads = new FinalReads(reading, this.options.keyspaces);
     finalReads.begin();
     await this.#until('not every key could be read after the faults', limits.finalReads, () => finalReads.ended);
+    if (this.#losesNodes && isRepaired && !repairs.someDiskIsDamaged) await this.#loseNodes();
     if (this.#watchers !== undefined) await this.#watchers.finish(repairs.someDiskIsDamaged);
     await this.#auditBank();
     await this.world.run(settleMs);
@@ -343,9 +364,10 @@ export class Simulation {
   /**
    * Waits until no replicas move, and checks again later, because the moves to a new node begin only when the other nodes know of it.
    */
-  async #awaitRebalance(): Promise<void> {
+  async #awaitRebalance(hasEnded = (): boolean => true): Promise<void> {
     const membership = this.#membership;
-    const isStill = (): boolean => membership === undefined || (membership.ended && this.#cluster.isStill);
+    const isStill = (): boolean =>
+      membership === undefined || (membership.ended && hasEnded() && this.#cluster.isStill);
     do {
       await this.world.run(limits.moved, isStill);
       if (!isStill())
@@ -353,6 +375,12 @@ export class Simulation {
       await this.world.run(settleMs);
     } while (!isStill());
     membership?.stop();
+  }
+
+  #loseNodes(): Promise<void> {
+    const awaitMoves = (hasEnded: () => boolean): Promise<void> => this.#awaitRebalance(hasEnded);
+    const dependencies = { world: this.world, cluster: this.#cluster, random: this.#random.fork('lost'), awaitMoves };
+    return loseNodes(dependencies, this.options.keyspaces[0] as KeyspaceOptions);
   }
 
   get #stall(): string {

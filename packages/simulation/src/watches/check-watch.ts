@@ -4,9 +4,11 @@
  * - `watch-committed`: each value was written, not by a write that failed, and no later read of a majority finds an older one;
  * - `watch-complete`: a watcher that has caught up has every acknowledged write, or something newer;
  * - `watch-expiry`: it has no value that has expired;
- * - `watch-reset`: each reset has a cause.
+ * - `watch-deletes`: a feed reports a key without a value only after a deletion, or the write of a value that expires, has begun;
+ * - `watch-reset`: each reset has a cause;
+ * - `watch-kept`: a feed that starts now gets each later write that a journal still has, also after a reset.
  */
-import { compareVersions, type Version } from '@kv/quorum';
+import { compareVersions, sameVersion, type Version } from '@kv/quorum';
 import {
   isAcknowledged,
   type KeyspaceHistory,
@@ -34,14 +36,17 @@ interface Write {
   readonly replaces: readonly string[];
 }
 
-export function checkWatch({ id, keys, steps }: WatchRecord, history: KeyspaceHistory): Violation[] {
+export function checkWatch({ id, isFeed, keys, steps }: WatchRecord, history: KeyspaceHistory): Violation[] {
   const checker = new WatchChecker(id, history);
   for (const step of steps) {
+    if (step.type === 'state' && isFeed && step.values.length === 0) checker.toldOfRemoval(step);
     if (step.type === 'state') checker.told(step, keys.includes(step.key));
     else if (step.type === 'reset') checker.copies.clear();
     else if (step.type === 'needless-reset')
       checker.violated('watch-reset', '', `a reset without a cause at ${step.at.toFixed(1)}`);
-    else if (step.type === 'started-now') checker.startedAt = step.at;
+    else if (step.type === 'started-now') checker.startedAt = checker.skippedAt = step.at;
+    else if (step.type === 'skipped') checker.skipped(step.at);
+    else if (step.type === 'journalled') checker.journalled(step, keys);
     else if (step.type === 'expired') checker.expired(step.byMs);
     else for (const key of keys) checker.caughtUp(key, step);
   }
@@ -55,6 +60,8 @@ class WatchChecker {
   readonly copies = new Map<string, readonly WatchedValue[]>();
   /** When the watcher last started without a listing. */
   startedAt = -Infinity;
+  /** When such a watcher last started, or was told that changes may be missing. */
+  skippedAt = -Infinity;
   readonly #id: string;
   readonly #history: KeyspaceHistory;
   readonly #writes: readonly Write[];
@@ -96,11 +103,34 @@ class WatchChecker {
   caughtUp(key: string, { at, since, from = -Infinity }: Extract<WatchStep, { type: 'caught-up' }>): void {
     const values = this.copies.get(key) ?? [];
     for (const write of this.#writes) {
-      if (write.key !== key || write.storedAt >= since || write.startedAt <= Math.max(from, this.startedAt)) continue;
+      if (write.key !== key || write.storedAt >= since || write.startedAt <= Math.max(from, this.skippedAt)) continue;
       const hasReplaced = values.some(({ value }) => write.replaces.includes(value));
       if (hasReplaced || !this.#hasPassed(key, values, write, at)) {
         this.violated('watch-complete', key, `only ${describe(values)} by ${at.toFixed(1)}, and missed ${write.id}`);
       }
+    }
+  }
+
+  toldOfRemoval({ key, at }: StateStep): void {
+    const mayRemove = (write: Write): boolean => write.removes || (write.value === undefined && this.#hasSiblings);
+    if (this.#writes.some((write) => write.key === key && write.startedAt <= at && mayRemove(write))) return;
+    this.violated('watch-deletes', key, `no value at ${at.toFixed(1)}, although nothing had removed it`);
+  }
+
+  /** The values that the watcher had before may have expired unnoticed. */
+  skipped(at: number): void {
+    this.skippedAt = at;
+    this.copies.clear();
+  }
+
+  journalled({ at, entries }: Extract<WatchStep, { type: 'journalled' }>, keys: readonly string[]): void {
+    for (const write of this.#writes) {
+      const { key, version } = write;
+      if (write.storedAt === Infinity || write.startedAt <= this.startedAt || !keys.includes(key)) continue;
+      if (!entries.some((entry) => entry.key === key && sameVersion(entry.version, version))) continue;
+      const values = this.#last.get(key);
+      if (values !== undefined && this.#hasPassed(key, values, write, at)) continue;
+      this.violated('watch-kept', key, `only ${describe(values ?? [])}, and missed ${write.id}, which a journal has`);
     }
   }
 

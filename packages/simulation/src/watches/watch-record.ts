@@ -19,10 +19,19 @@ export interface StateStep {
   readonly values: readonly WatchedValue[];
 }
 
+export interface JournalledWrite {
+  readonly key: string;
+  readonly version: Version;
+}
+
 export type WatchStep =
   | StateStep
   /** The watcher drops its cached values, and gets a new listing of its keys. */
   | { readonly type: 'reset'; readonly at: number }
+  /** A node has told a watcher without a listing that changes may be missing. */
+  | { readonly type: 'skipped'; readonly at: number }
+  /** At the end, the journals of the nodes have entries with these versions. No `reset` excuses those writes. */
+  | { readonly type: 'journalled'; readonly at: number; readonly entries: readonly JournalledWrite[] }
   /** A node has reset the watcher, although no journal had a gap and no member had left. */
   | { readonly type: 'needless-reset'; readonly at: number }
   /** The watcher has started without a listing. It need not hear of the writes that began earlier. */
@@ -35,6 +44,8 @@ export type WatchStep =
 export interface WatchRecord {
   readonly id: string;
   readonly keyspaceId: number;
+  /** True if it follows a prefix. The watcher of a key also gets its first state if that has no value. */
+  readonly isFeed: boolean;
   /** The keys that it watches. */
   readonly keys: readonly string[];
   readonly steps: WatchStep[];

@@ -9,7 +9,10 @@ import { nameOfBytes } from '@kv/wire/internal';
 import type { Replacements } from '../cluster/simulated-node.ts';
 import type { Violation } from '../history/history.ts';
 import { textOf } from '../history/fingerprint.ts';
+import type { JournalledWrite } from './watch-record.ts';
 import { type WatchesParts, withParts } from './watch-parts.ts';
+
+type Journals = Parameters<Strategies['deadlines']>[0]['journals'];
 
 export class WatchWitness {
   readonly violations: Violation[] = [];
@@ -19,6 +22,8 @@ export class WatchWitness {
   asks = 0;
   /** By keyspace id: the number of replies in which a journal had a gap. */
   readonly gaps: Map<number, number> = new Map();
+  /** The journals of each node's latest incarnation, by its id. */
+  readonly #journals = new Map<string, Journals>();
   readonly #exactMembers: number | undefined;
   /** By keyspace id and node: the journal's end in the latest answered request, and the number of that request. */
   readonly #ends = new Map<number, Map<string, { readonly ask: number; readonly end: JournalPosition }>>();
@@ -36,7 +41,13 @@ export class WatchWitness {
         coordinator: { get: this.#get(parts, running) },
         peers: { ask: this.#ask(parts) },
         exactMembers: this.#exactMembers,
-      }))(defaults);
+      }))({
+        ...defaults,
+        deadlines: (parts) => {
+          this.#journals.set(parts.self, parts.journals);
+          return defaults.deadlines(parts);
+        },
+      });
       return replacements.strategies?.(witnessed) ?? witnessed;
     };
     return { ...replacements, strategies };
@@ -46,6 +57,20 @@ export class WatchWitness {
   endsSince(keyspaceId: number, asks: number): Map<string, JournalPosition> {
     const known = [...(this.#ends.get(keyspaceId) ?? [])];
     return new Map(known.flatMap(([member, { ask, end }]) => (ask > asks ? [[member, end]] : [])));
+  }
+
+  /** Returns the writes that the journal of this running node has. A journal that cannot be read has none. */
+  async journalled(member: string, keyspaceId: number): Promise<JournalledWrite[]> {
+    const journal = [...(this.#journals.get(member)?.all() ?? [])].find((each) => each.keyspaceId === keyspaceId);
+    const writes: JournalledWrite[] = [];
+    const everyKey = { prefix: new Uint8Array(0) };
+    for (let position = journal?.header.trimmed ?? 0; journal !== undefined && position < journal.end;) {
+      const reply = await journal.read({ journal: 0, position }, everyKey, 0).catch(() => undefined);
+      if (reply?.through === undefined) break;
+      writes.push(...reply.entries.flatMap(({ key, version }) => (version ? { key: textOf(key), version } : [])));
+      ({ position } = reply.through);
+    }
+    return writes;
   }
 
   /** @param running the keys that this node is reading for watchers */

@@ -4,17 +4,18 @@
  */
 import { equalPartitionOf, tokenOf } from '@kv/hash-ring';
 import { majority } from '@kv/quorum';
-import { type FeedOptions, Subscription, type WatchReply } from '@kv/wire';
+import { type Changes, type FeedOptions, Subscription, type WatchReply } from '@kv/wire';
 import { decodeChangesCursor } from '@kv/wire/internal';
 import type { SimulatedCluster } from '../cluster/simulated-cluster.ts';
 import type { KeyspaceHistory, Violation } from '../history/history.ts';
 import { keysOf, type KeyspaceOptions, taggedPrefixOf } from '../options/keyspace-options.ts';
 import type { SeededRandom } from '../world/kernel/seeded-random.ts';
 import type { World } from '../world/world.ts';
+import { runBatchJob } from './batch-job.ts';
 import { checkWatch } from './check-watch.ts';
 import { hasPassed, type JournalEnds } from './passed-ends.ts';
 import { PollClient } from './poll-client.ts';
-import { stateStep, type WatchRecord } from './watch-record.ts';
+import { type JournalledWrite, stateStep, type WatchRecord } from './watch-record.ts';
 import type { WatchWitness } from './watch-witness.ts';
 
 export interface WatchersDependencies {
@@ -28,6 +29,8 @@ export interface WatchersDependencies {
    * the search for a planted bug.
    */
   readonly mayNarrow: boolean;
+  /** True if each watcher of a prefix starts without a listing. */
+  readonly startsNow: boolean;
 }
 
 /** The ends of all journals at some moment. A watcher whose cursor has passed these ends must know all earlier writes. */
@@ -50,6 +53,9 @@ export class Watchers {
   readonly #dependencies: WatchersDependencies;
   readonly #keyspaces: readonly KeyspaceOptions[];
   readonly #records: WatchRecord[] = [];
+  /** For each watcher of a prefix: its first poll, with its cursor after the first listing once it has one. */
+  readonly #feeds = new Map<WatchRecord, Changes>();
+  readonly #violations: Violation[] = [];
   /** In the phase `calm`, watchers no longer pause or restart. */
   #phase: 'faults' | 'calm' | 'over' = 'faults';
 
@@ -80,12 +86,20 @@ export class Watchers {
     const byMs = Math.min(...Array.from(cluster.allNodes.values(), ({ machine }) => machine.wallClock.wallMs()));
     witness.silent = undefined;
     this.#phase = 'calm';
+    const journalled = new Map<WatchRecord, JournalledWrite[]>();
+    for (const [record, poll] of this.#feeds) {
+      void this.#runJobs(record, poll);
+      if (poll.options?.startsNow === true) void this.#journalled(record).then((all) => journalled.set(record, all));
+    }
     await world.run(catchUpMs);
     this.#phase = 'over';
-    for (const { keyspaceId, steps } of this.#records) {
+    for (const record of this.#records) {
+      const { keyspaceId, steps } = record;
       const hasMajority = !hasLostCopy || this.#keyspaces.some(({ id, replicas }) => id === keyspaceId && replicas > 2);
-      if (hasMajority)
-        steps.push({ type: 'caught-up', at: world.now, since }, { type: 'expired', at: world.now, byMs });
+      if (!hasMajority) continue;
+      const at = world.now;
+      const entries = journalled.get(record) ?? [];
+      steps.push({ type: 'caught-up', at, since }, { type: 'expired', at, byMs }, { type: 'journalled', at, entries });
     }
   }
 
@@ -95,11 +109,33 @@ export class Watchers {
         .filter(({ keyspaceId }) => keyspaceId === history.keyspace.id)
         .flatMap((record) => checkWatch(record, history)),
     );
-    return [...missed, ...this.#dependencies.witness.violations];
+    return [...missed, ...this.#violations, ...this.#dependencies.witness.violations];
+  }
+
+  /** Runs one job that begins with the listing, and one that begins at the watcher's first cursor. */
+  async #runJobs({ id, keyspaceId }: WatchRecord, poll: Changes): Promise<void> {
+    const name = `job-of-${id}`;
+    const client = new PollClient({
+      ...this.#dependencies,
+      random: this.#dependencies.random.fork(name),
+      name,
+      keyspaceId,
+    });
+    const { cursor: _, ...anew } = poll;
+    for (const first of [anew, poll]) {
+      const violation = await runBatchJob(client, { ...first, waitMs: 800 });
+      if (violation !== undefined) return void this.#violations.push(violation);
+    }
+  }
+
+  async #journalled({ keyspaceId }: WatchRecord): Promise<JournalledWrite[]> {
+    const { cluster, witness } = this.#dependencies;
+    const running = [...cluster.nodes.values()].filter(({ ready }) => ready);
+    return (await Promise.all(running.map(({ config }) => witness.journalled(config.nodeId, keyspaceId)))).flat();
   }
 
   #drawOptions(random: SeededRandom): FeedOptions {
-    if (!this.#dependencies.mayNarrow) return { startsNow: false, values: true };
+    if (!this.#dependencies.mayNarrow) return { startsNow: this.#dependencies.startsNow, values: true };
     const count = random.pick([0, 0, 2, 3]);
     const segment = count > 0 && { segment: { index: random.integer(0, count - 1), count } };
     return { ...segment, startsNow: random.chance(0.3), values: true };
@@ -111,7 +147,7 @@ export class Watchers {
     const keys = keysOf(keyspace).filter(
       (key) => key.startsWith(prefix) && equalPartitionOf(tokenOf(key), count) === index,
     );
-    const record = { id: name, keyspaceId: keyspace.id, keys, steps: [] };
+    const record = { id: name, keyspaceId: keyspace.id, isFeed: options !== undefined, keys, steps: [] };
     this.#records.push(record);
     return [new PollClient({ ...this.#dependencies, random, name, keyspaceId: keyspace.id }), record];
   }
@@ -139,14 +175,16 @@ export class Watchers {
 
   async #followPrefix(
     client: PollClient,
-    { steps }: WatchRecord,
+    record: WatchRecord,
     prefix: string,
     keyspace: KeyspaceOptions,
     options: FeedOptions,
   ): Promise<void> {
     const { world, random } = client.config;
+    const { steps } = record;
     const leavesAt = world.now + (keyspace.watcherLeavesMs ?? Infinity);
     const first = { ...start, prefix: new TextEncoder().encode(prefix), wantsUnreadable: false, options };
+    this.#feeds.set(record, first);
     const gaps = (): number => this.#dependencies.witness.gaps.get(keyspace.id) ?? 0;
     let gapsAtStart = 0;
     let next: Partial<{ cursor: Uint8Array; watcher: number; received: number }> = {};
@@ -175,11 +213,12 @@ export class Watchers {
       steps.push(...reply.states.map((state) => stateStep(state, at)));
       if (reply.event === 'reset') {
         const hasCause = gaps() > gapsAtStart || decodeChangesCursor(reply.cursor).lastFormer !== undefined;
-        steps.push({ type: hasCause ? 'reset' : 'needless-reset', at });
+        steps.push({ type: !hasCause ? 'needless-reset' : options.startsNow ? 'skipped' : 'reset', at });
         gapsAtStart = gaps();
       }
       const isSynced = reply.event === 'synced' || (options.startsNow && reply.event === 'reset');
-      if (isSynced && options.startsNow) steps.push({ type: 'started-now', at });
+      if (reply.event === 'synced' && options.startsNow) steps.push({ type: 'started-now', at });
+      if (isSynced && syncedAt === 0) this.#feeds.set(record, { ...first, cursor: reply.cursor.slice() });
       if (isSynced) syncedAt = at;
       // Pause, as an application does that needs time to process a listing.
       if (isSynced) await client.pause(random.logBetween(10, 2000));
