@@ -163,17 +163,6 @@ const stories: Record<MemberChange['kind'], Story> & Record<string, Story> = {
     wanted = undefined;
   },
   split: () => made((done) => node().split(16, 5000, done)),
-  async atomicChange() {
-    const parts = [1, 2].map(
-      (key) => ({ key: Uint8Array.of(key), condition: { type: 'none' }, to: { type: 'add', by: 1 } }) as const,
-    );
-    node().atomicChange(
-      { keyspace: 'strong', parts },
-      () => {},
-      (error) => expect.fail(error.message),
-    );
-    await cluster.elapseUntil(() => state().required !== undefined);
-  },
   async restart() {
     const members = present();
     for (const member of members) await cluster.kill(member);

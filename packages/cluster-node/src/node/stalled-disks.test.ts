@@ -68,8 +68,6 @@ async function timed(request: (end: End) => void): Promise<{ outcome: string; to
 
 it.each([300, 2000])('a disk that needs %i ms for a sync delays no request, through any member', async (syncMs) => {
   const [, , slow] = await start();
-  // The first atomic change of a cluster also changes its topology, and that waits for every member.
-  await timed((end) => requests['atomic change']!(slow.node!, bytes('first'), end));
   slow.stalls.delayMs.sync = syncMs;
   await cluster.elapse(15_000);
   const delayed = [];

@@ -7,6 +7,7 @@ import { carryOut } from '../testing/carry-out.ts';
 import { corruptInPlace, filesOf, repairOn } from '../testing/filled-store.ts';
 import { soak } from '../testing/soak.ts';
 import { bytes, codeOf, contentsOf, openOn, type StoreOverrides, text, valueAt } from '../testing/store.ts';
+import { withUndividedRuns } from '../testing/undivided-runs.ts';
 import { coversKey } from './entries/key-ranges.ts';
 import { type BatchOperation, inlineJobs, type Jobs, type StorageEngine, StorageError } from './index.ts';
 
@@ -120,10 +121,12 @@ describe('a compaction in steps', { timeout: soak.timeout }, () => {
     'loses nothing at a power loss while it merges and relocates %s',
     { tags: 'thorough' },
     async (_name, hasFragments) => {
-      let isAllowed = hasFragments;
-      const { disk, engine, contents, random } = await filled(2, 23, { mayWriteFragments: () => isAllowed });
-      await writeBatch({ disk, engine, contents, random });
-      isAllowed = true;
+      const fill = async (): Promise<Scene> => {
+        const scene = await filled(2, 23);
+        await writeBatch(scene);
+        return scene;
+      };
+      const { disk, engine, contents, random } = await (hasFragments ? fill() : withUndividedRuns(fill));
       const images: CrashableFileSystem[] = [];
       disk.observe(({ operation }) => {
         if (operation !== 'read' && (soak.on || random() < 0.06)) images.push(disk.afterPowerLoss(random));
@@ -190,10 +193,13 @@ describe('a repair while a reader keeps obsolete files', { timeout: soak.timeout
     ['fragments', true],
     ['undivided runs', false],
   ])('restores no deleted key after all %s were deleted', async (_name, hasFragments) => {
-    const scene = await filled(7, 10, { mayWriteFragments: () => hasFragments });
-    const { disk, engine, contents, random } = scene;
-    const snapshot = engine.snapshot();
-    await replaceAll(scene);
+    const replace = async () => {
+      const scene = await filled(7, 10);
+      const snapshot = scene.engine.snapshot();
+      await replaceAll(scene);
+      return { ...scene, snapshot };
+    };
+    const { disk, engine, contents, random, snapshot } = await (hasFragments ? replace() : withUndividedRuns(replace));
     const crashed = disk.afterPowerLoss(random);
     expect(await repairedContents(crashed)).toEqual(Object.fromEntries(contents));
     snapshot.release();
@@ -255,20 +261,13 @@ describe('a repair after the removal of a run failed', () => {
 });
 
 describe('fragments', () => {
-  it('are written only once mayWriteFragments allows them, and from then on even if it no longer does', async () => {
-    let isAllowed = false;
-    const scene = await filled(4, 10, { mayWriteFragments: () => isAllowed });
-    const versionsAfterMerge = async (): Promise<unknown> => {
-      await writeBatch(scene);
-      await scene.engine.compact();
-      expectReads(scene);
-      return versionsOn(scene.disk);
-    };
-    expect(await versionsAfterMerge()).toEqual(new Set([2]));
-    isAllowed = true;
-    expect(await versionsAfterMerge()).toEqual(new Set([3]));
-    isAllowed = false;
-    expect(await versionsAfterMerge()).toEqual(new Set([3]));
+  it('replace the undivided runs of an earlier release in the next merge', async () => {
+    const scene = await withUndividedRuns(() => filled(4, 10));
+    expect(await versionsOn(scene.disk)).toEqual(new Set([2]));
+    await writeBatch(scene);
+    await scene.engine.compact();
+    expectReads(scene);
+    expect(await versionsOn(scene.disk)).toEqual(new Set([3]));
     await scene.engine.close();
   });
 

@@ -22,7 +22,6 @@ export interface StoreOverrides {
   readonly freeBytes?: () => number;
   readonly neededBytes?: () => number;
   readonly isCpuBusy?: () => boolean;
-  readonly mayWriteFragments?: () => boolean;
   readonly wrapFileSystem?: (fileSystem: FileSystem) => FileSystem;
   readonly wrapManifest?: (manifest: Manifest) => Manifest;
 }
@@ -44,7 +43,6 @@ export async function openOn(
       freeBytes: overrides.freeBytes,
       neededBytes: overrides.neededBytes,
       isCpuBusy: overrides.isCpuBusy,
-      mayWriteFragments: overrides.mayWriteFragments,
     },
     options,
   );

@@ -10,11 +10,8 @@ export const lowestProtocol = 1;
 
 /** The bits of a hello's `features` that are still tested. Frozen: never change or reuse a bit. */
 export const features = {
-  /** A topology requires this bit and `release4` once it may store intents. */
-  intents: 64,
   /** The `authentication` of a node's hello has the founding id of its cluster, if the node knows it. */
   founding: 1_048_576,
-  release4: 8_388_608,
   /** Says that `highestProtocol` in the hello is the number of a release. So later releases need no bit of their own. */
   release10: 536_870_912,
 } as const;

@@ -11,7 +11,7 @@ import { has, isGiven, readItems, straight, type StraightLayout, writeItems } fr
 
 /** The most keys in a client's atomic change or atomic read. */
 export const maxAtomicKeys = 128;
-/** The most keys in a change that a member makes itself. More than 128 need a topology that requires `release4`. */
+/** The most keys in a change that a member makes itself. */
 export const maxBulkKeys = 1024;
 
 interface IntentOwner {

@@ -1,7 +1,6 @@
 /** Atomic changes and reads on real members, in virtual time. */
 import type { Version } from '@kv/quorum';
 import { decodeFrame } from '@kv/wire';
-import { features } from '@kv/wire/internal';
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import type { ChangeResult } from '../../base/requests.ts';
 import { Responsiveness } from '../../cluster/calls/responsiveness.ts';
@@ -425,12 +424,13 @@ describe('after its coordinator has died', () => {
   });
 });
 
-it('the first atomic change raises the required release to 0.4.0, even while a member is down', async () => {
+it('the first atomic change of a cluster needs no change of the topology', async () => {
   await start();
   await cluster.kill(second);
   await cluster.kill(first);
   await cluster.restart(first);
   await cluster.elapseUntil(() => first.node!.ready);
+  const { epoch } = first.node!.topology;
   expect((await change(first, [set('a', '2'), set('b', '2')])).outcome).toBe('applied');
-  expect(first.node!.topology.state.required).toEqual({ features: features.intents | features.release4 });
+  expect(first.node!.topology.epoch).toBe(epoch);
 });

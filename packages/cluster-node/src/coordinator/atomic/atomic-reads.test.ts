@@ -36,7 +36,7 @@ const check = (key: string, version?: Version): AtomicPart => ({
   condition: version === undefined ? { type: 'absent' } : { type: 'version', version },
 });
 
-it('a change with only checks stores nothing, and leaves the topology as it is', async () => {
+it('a change with only checks stores nothing', async () => {
   const { version } = (await cluster.change(member, 'a', '1')) as { version: Version };
   await cluster.change(member, 'gone', undefined);
   await cluster.elapse(100);
@@ -45,15 +45,12 @@ it('a change with only checks stores nothing, and leaves the topology as it is',
   expect(await change([check('a', version), check('gone'), check('never')])).toMatchObject({ outcome: 'applied' });
   expect(await change([check('a'), check('gone'), check('never', version)])).toMatchObject({ failed: [0, 2] });
   expect(sent).not.toContain('accept');
-  expect(member.node!.topology.state.required).toBeUndefined();
 });
 
 it.each([
-  ['no key before the first atomic change', false, 1, []],
-  ['only existing keys after the first atomic change', true, 1, ['cold', 'hot']],
-  ['only the changed keys if it reads many keys', true, 127, ['hot']],
-])('an atomic read that concurrent writers disturb locks %s', async (_, hasChanged, absent, expected) => {
-  if (hasChanged) await change([{ ...check('first'), to: { type: 'delete' } }]);
+  ['only existing keys', 1, ['cold', 'hot']],
+  ['only the changed keys if it reads many keys', 127, ['hot']],
+])('an atomic read that concurrent writers disturb locks %s', async (_, absent, expected) => {
   const [writer, reader] = cluster.placesOf('hot').owners as [TestMember, TestMember];
   for (const key of ['hot', 'cold']) await cluster.change(writer, key, 'old');
   const replies: (() => void)[] = [];
@@ -82,9 +79,6 @@ it.each([
   }
   await cluster.elapseUntil(() => result !== undefined);
   expect([result, [...written].sort()]).toMatchObject([{ outcome: 'read' }, expected]);
-  // After this wait, the next read that writers disturb may hold its keys.
-  await cluster.elapse(3000);
-  expect(reader.node!.topology.state.required).toBeDefined();
 });
 
 it('an atomic read stops fetching values above its size limit, which does not apply to checks', {

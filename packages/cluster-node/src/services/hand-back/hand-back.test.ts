@@ -13,7 +13,6 @@ import type { TestMember } from '../../testing/test-member.ts';
 import { withoutIdle } from '../rebalance/member-change.ts';
 import { readCheckpoint, unmergedKeys } from './hand-back-files.ts';
 import { mergeRecord } from './merge-record.ts';
-import { withholdHello } from '../../testing/withhold-hello.ts';
 
 const purgeAfterMs = 8000;
 const options = { removeDownAfterMs: 4000, repairIntervalMs: 3_600_000, purgeAfterMs, purgeIntervalMs: 1000 };
@@ -468,23 +467,6 @@ describe('a hand-back', () => {
     await restart(returned);
     await cluster.elapseUntil(() => handBacksAt(returned)[0]?.state === 'complete');
     expect(await valuesOf(owned)).not.toContain('absent');
-  });
-
-  it('keeps the directory in the format of release 0.5.0 until all members have said hello', async () => {
-    await start();
-    await cutOff();
-    await putAll(lost, ['refused'], 'cut off', { w: 1 });
-    await untilRemoved();
-    refused.add('refused');
-    const before = await lost.disk.list('');
-    const returned = await cluster.addMember({ formerly: lost });
-    const sayHello = withholdHello(first);
-    await cluster.elapse(7000);
-    expect(await lost.disk.list('')).toEqual(before);
-    expect([returned, first].flatMap(handBacksAt).map(({ postponed }) => postponed)).toEqual([1, 1]);
-    sayHello();
-    await cluster.elapse(10_000);
-    expect(await lost.disk.exists(checkpointFile)).toBe(true);
   });
 
   it('leaves a directory that counts as free space once merged, and is deleted only when the space is needed', async () => {

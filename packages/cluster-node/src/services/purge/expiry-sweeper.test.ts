@@ -2,11 +2,11 @@
 // @module-tag thorough
 import { setImmediate } from 'node:timers/promises';
 import { StorageEngine } from '@kv/lsm-storage/core';
+import { decodeRegisterMeta, encodeRegisterMeta } from '@kv/wire';
 import { afterEach, expect, it, vi } from 'vitest';
 import type { Counters } from '../../base/counters.ts';
 import { TestCluster, type TestClusterSettings } from '../../testing/test-cluster.ts';
 import type { TestMember } from '../../testing/test-member.ts';
-import { withholdHello } from '../../testing/withhold-hello.ts';
 
 const hourMs = 600;
 const dayMs = 24 * hourMs;
@@ -16,12 +16,10 @@ let cluster: TestCluster;
 
 afterEach(() => cluster.close());
 
-let sayHello: () => void;
-
 /** Returns the owners of the range that all keys of these tests are in. */
 async function start(
   members: number,
-  { lacksHello = false, ...more }: Partial<TestClusterSettings> & { readonly lacksHello?: boolean } = {},
+  more: Partial<TestClusterSettings> = {},
 ): Promise<[TestMember, TestMember, TestMember]> {
   const defaultKeyspace = { mode: 'strong' } as const;
   cluster = await TestCluster.start({
@@ -33,7 +31,6 @@ async function start(
     ...more,
   });
   const owners = cluster.placesOf('{tag}').owners as [TestMember, TestMember, TestMember];
-  if (lacksHello) sayHello = withholdHello(owners[1]);
   await cluster.elapse(1000);
   return owners;
 }
@@ -202,12 +199,30 @@ it('expired siblings are purged without a read of other values', async () => {
   expect(total('deletionsPurged')).toBe(1);
 });
 
-it('values keep the old format until all members have said hello, and a sweep still finds their deadlines', async () => {
-  const [first] = await start(3, { lacksHello: true });
-  await put(first, 'old', 2);
-  await put(first, 'session', 5, dayMs);
-  sayHello();
-  await cluster.elapseUntil(() => first.logged.includes('formats-upgraded'));
+/** Makes the engines store registers as releases before 0.6.0 did, until the result is disposed. */
+function storeWithoutDeadlines(): Disposable {
+  const apply = Reflect.get(StorageEngine.prototype, 'apply');
+  return vi.spyOn(StorageEngine.prototype, 'apply').mockImplementation(function (
+    this: StorageEngine,
+    key,
+    offered,
+    decide,
+  ) {
+    return apply.call(this, key, offered, (...found) => {
+      const decision = decide(...found);
+      if (typeof decision === 'string') return decision;
+      return { ...decision, meta: encodeRegisterMeta({ ...decodeRegisterMeta(decision.meta), deadline: undefined }) };
+    });
+  });
+}
+
+it('a sweep finds the deadlines of values whose meta lacks them', async () => {
+  const [first] = await start(3);
+  {
+    using _ = storeWithoutDeadlines();
+    await put(first, 'old', 2);
+    await put(first, 'session', 5, dayMs);
+  }
   await put(first, 'new', 2);
   leap(2 * dayMs);
   expect(await valuesReadIn(3 * hourMs)).toEqual(['old', 'session']);

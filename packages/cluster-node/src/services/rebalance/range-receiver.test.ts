@@ -47,7 +47,7 @@ function receiverFrom(
     ...unsliced,
     changeLogs: { read: () => ({ changes: [] }) },
     failedSources: new FailedSources({ clock: new VirtualTime() }),
-    handshake: { hasGreeted: () => true, isUpgraded: () => true },
+    handshake: { hasGreeted: () => true },
     health: { of: () => undefined },
     transfers: { isRemote: () => false },
     counters: createCounters(),

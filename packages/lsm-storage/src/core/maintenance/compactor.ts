@@ -308,8 +308,7 @@ export class Compactor {
    * if space is short, that rewrite may need their space first.
    */
   #deletedValueFiles(): readonly number[] {
-    const { budget } = this.#use;
-    return budget.isShort && budget.fragmentBytes < Infinity ? this.estimates.deletedValueFiles : [];
+    return this.#use.budget.isShort ? this.estimates.deletedValueFiles : [];
   }
 
   #pick(activity: Activity, pinnedUpTo = 0): CompactionPlan | undefined {
@@ -399,7 +398,7 @@ export class Compactor {
     const { fragmentBytes } = this.#use.budget;
     const neededBytes = spaceNeeded(plan, runs, fragmentBytes);
     // For a plan with several steps, `neededBytes` is too high. So release the reserve if it is as large as the largest input file.
-    const bytes = fragmentBytes < Infinity ? largestBytesOf(inputFilesOf(plan, runs)) : neededBytes;
+    const bytes = largestBytesOf(inputFilesOf(plan, runs));
     if (!(await this.#use.findRoom(bytes))) this.#maxBytes = neededBytes / 2;
     return true;
   }

@@ -5,6 +5,7 @@ import { CrashableFileSystem, seededRandom } from '../../contract/index.ts';
 import { ManualClock } from '../../testing/manual-clock.ts';
 import { soak } from '../../testing/soak.ts';
 import { openOn } from '../../testing/store.ts';
+import { withUndividedRuns } from '../../testing/undivided-runs.ts';
 import { wrapFileSystem } from '../../testing/wrapped-file-system.ts';
 import { type BatchOperation, type FileSystem, type StorageEngine, StorageError } from '../index.ts';
 import { DROPPED_FILE } from '../io/file-names.ts';
@@ -22,7 +23,6 @@ class Scene {
   readonly disk = new CrashableFileSystem();
   readonly clock = new ManualClock();
   engine!: StorageEngine;
-  mayWriteFragments = true;
   neededBytes = 0;
   #capacity = 1e12;
   readonly #sizes = new Map<string, number>();
@@ -36,7 +36,6 @@ class Scene {
       clock: this.clock,
       freeBytes: () => this.#capacity - this.bytes,
       neededBytes: () => this.neededBytes,
-      mayWriteFragments: () => this.mayWriteFragments,
       wrapFileSystem: () => this.#limited(),
     });
   }
@@ -97,9 +96,8 @@ class Scene {
   }
 }
 
-async function filled(keys: number, sizeOf: (n: number) => number, mayWriteFragments = true): Promise<Scene> {
+async function filled(keys: number, sizeOf: (n: number) => number): Promise<Scene> {
   const scene = new Scene();
-  scene.mayWriteFragments = mayWriteFragments;
   await scene.open();
   await scene.put(keys, sizeOf);
   await scene.engine.compact();
@@ -277,9 +275,8 @@ describe('one large run of an earlier release', { timeout: soak.timeout }, () =>
   }
 
   it('is split into fragments while the disk has room, so that it can still be compacted once the disk is full', async () => {
-    await using scene = await filled(2800, (n) => (n % 2 === 0 ? 1000 : 5000), false);
+    await using scene = await withUndividedRuns(() => filled(2800, (n) => (n % 2 === 0 ? 1000 : 5000)));
     expect(scene.engine.stats().runFiles).toBe(1);
-    scene.mayWriteFragments = true;
     await passWithPowerLosses(scene, 6);
     scene.leaveFree(0.6 * MB);
     await scene.drop();
@@ -288,9 +285,8 @@ describe('one large run of an earlier release', { timeout: soak.timeout }, () =>
   });
 
   it('frees the value files of a dropped keyspace, even if the disk has no space to rewrite the run', async () => {
-    await using scene = await filled(1400, (n) => (isDropped(n) ? 6000 : 3000), false);
+    await using scene = await withUndividedRuns(() => filled(1400, (n) => (isDropped(n) ? 6000 : 3000)));
     scene.leaveFree(0.3 * MB);
-    scene.mayWriteFragments = true;
     await scene.drop();
     await passWithPowerLosses(scene, 4);
     expect(scene.engine.stats().valueBytes).toBe(0);
