@@ -14,7 +14,7 @@ import { kinds, MixedLoad } from '../load/mixed-load.ts';
 import { makeTemporaryFolder } from '../temporary-folder.ts';
 import { lastRelease, unpackRelease } from '../upgrade/release.ts';
 
-const sample = join(workspace, 'test-e2e/testdata/embedded/f64cdbf');
+const sample = join(workspace, 'test-e2e/testdata/embedded/0.3.0');
 /** Both keyspaces of the sample have these entries, and 20 deleted keys. */
 const stored = Array.from({ length: 200 }, (_, number) => `key-${number}=${number}`).sort();
 /** `plain` is not sloppy, so its reads find every acknowledged write. */

@@ -54,4 +54,4 @@ export function comparable(answer: KeptAnswer): unknown {
 }
 
 /** Only the soak opens the samples of 0.7.0 and 0.8.0, because 0.6.0 and 0.9.0 have the same formats. */
-export const soakReleases: readonly string[] = ['104652a', 'e3791d4'];
+export const soakReleases: readonly string[] = ['0.7.0', '0.8.0'];

@@ -1,4 +1,4 @@
-/** Collections and hashes of earlier releases, in a cluster that has split and in its encrypted backup: `testdata/application/<commit>`. */
+/** Collections and hashes of earlier releases, in a cluster that has split and in its encrypted backup: `testdata/application/<release>`. */
 // @module-tag thorough
 import { execFile } from 'node:child_process';
 import { cp, readdir } from 'node:fs/promises';

@@ -1,4 +1,4 @@
-/** Backups that earlier releases made restore whole: `testdata/backups/<commit>`. */
+/** Backups that earlier releases made restore whole: `testdata/backups/<release>`. */
 // @module-tag thorough
 import { execFile } from 'node:child_process';
 import { cp, readdir, readFile } from 'node:fs/promises';
@@ -50,7 +50,7 @@ async function expectBackupsRestore(release: string): Promise<void> {
   for (const [name, answers] of Object.entries(kept)) {
     const said = await kv('restore', '--yes', '--from', folder.path, '--name', name, ...all);
     expect(said).not.toContain('corrupted');
-    expect(said.includes('did not list its segments')).toBe(release === '7e47b67' && name !== 'plain');
+    expect(said.includes('did not list its segments')).toBe(release === '0.2.0' && name !== 'plain');
     const restored = await readAnswers(`${running.url(1)}/v1/keyspaces`);
     expect(restored.map(contentOf)).toEqual(answers.map(contentOf));
     expect(restored.map(deadlineOf)).toEqual(answers.map(deadlineOf));

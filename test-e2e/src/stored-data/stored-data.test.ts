@@ -1,4 +1,4 @@
-/** Data folders that earlier releases wrote open whole: `testdata/stored-data/<commit>`. */
+/** Data folders that earlier releases wrote open whole: `testdata/stored-data/<release>`. */
 // @module-tag thorough
 import { cp, readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -11,18 +11,18 @@ import { comparable, type KeptAnswer, readAnswer, sampleFile, soakReleases } fro
 import { sampleBounds, writeSample } from './write-sample.ts';
 
 const samples = join(import.meta.dirname, '../../testdata/stored-data');
-const commits = (await readdir(samples, { withFileTypes: true })).flatMap((entry) =>
+const releases = (await readdir(samples, { withFileTypes: true })).flatMap((entry) =>
   entry.isDirectory() ? [entry.name] : [],
 );
 
 /** These samples are of commits between two releases. */
-const unreleased = ['2403dd3', '4e3c795', 'c5f790e'];
+const unreleased = releases.filter((release) => release.includes('-pre.'));
 const inSoak = [...unreleased, ...soakReleases];
-/** These samples have the autoscaler's bounds, which releases before 0.9.0 do not store. */
-const withBounds = ['e052c93', '2bf5ea3', '4d88917'];
+/** The samples have the autoscaler's bounds from this minor version on. */
+const firstWithBounds = 9;
 
 const title = 'opens what a cluster of %s stored';
-it.each(commits.filter((commit) => !inSoak.includes(commit)))(title, expectSampleOpens);
+it.each(releases.filter((release) => !inSoak.includes(release)))(title, expectSampleOpens);
 it.each(inSoak)(title, { tags: 'soak' }, expectSampleOpens);
 
 it('the last release opens what a cluster of this release stored', async () => {
@@ -32,10 +32,10 @@ it('the last release opens what a cluster of this release stored', async () => {
   await expectAnswers(data, (await unpackRelease(lastRelease.version, folder.path)).program);
 });
 
-async function expectSampleOpens(commit: string): Promise<void> {
+async function expectSampleOpens(release: string): Promise<void> {
   await using folder = await makeTemporaryFolder();
-  await cp(join(samples, commit), folder.path, { recursive: true });
-  await expectAnswers(folder.path, presentProgram, withBounds.includes(commit));
+  await cp(join(samples, release), folder.path, { recursive: true });
+  await expectAnswers(folder.path, presentProgram, Number(release.split('.')[1]) >= firstWithBounds);
 }
 
 async function expectAnswers(data: string, program: string, hasBounds = false): Promise<void> {

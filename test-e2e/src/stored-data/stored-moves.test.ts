@@ -1,4 +1,4 @@
-/** Clusters that were killed with hints and an unfinished move lose nothing: `testdata/moves/<commit>`. */
+/** Clusters that were killed with hints and an unfinished move lose nothing: `testdata/moves/<release>`. */
 // @module-tag thorough
 import { cp, readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -11,9 +11,9 @@ import { type MoveSample, readCopies, sumOfMetric } from './write-move-sample.ts
 
 const samples = join(workspace, 'test-e2e/testdata/moves');
 
-it.each(await readdir(samples))('finishes the move of %s, and keeps every value', async (commit) => {
+it.each(await readdir(samples))('finishes the move of %s, and keeps every value', async (release) => {
   await using folder = await makeTemporaryFolder();
-  await cp(join(samples, commit), folder.path, { recursive: true });
+  await cp(join(samples, release), folder.path, { recursive: true });
   const { hints, answers } = JSON.parse(await readFile(join(folder.path, sampleFile), 'utf8')) as MoveSample;
   await using cluster = await LocalCluster.start({ data: folder.path, port: 'free' });
   await cluster.waitReady();
