@@ -36,7 +36,7 @@ export interface CopiedRange {
   readonly entries: readonly CopiedEntry[];
   /** True if no more entries follow. */
   readonly isLast: boolean;
-  /** Always 0. The layout keeps the field, because nodes of 0.11.0 expect it. */
+  /** Always 0. The layout keeps the field, because nodes of 0.12.0 expect it. */
   readonly busyForMs: number;
 }
 

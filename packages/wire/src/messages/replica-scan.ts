@@ -24,7 +24,7 @@ export interface ReplicaScan extends ScanBounds {
    * Milliseconds since 1970. The owner leaves out most keys that are deleted or have expired by then.
    */
   readonly deadBy?: number;
-  /** The owner leaves out the keys of other segments. Only for a member of release 12 or later. */
+  /** The owner leaves out the keys of other segments. */
   readonly segment?: Segment;
 }
 

@@ -35,7 +35,7 @@ export interface Scan extends ScanBounds {
   readonly siblings?: boolean;
   /** If it is absent, the scan goes partition by partition. Requires `siblings`, which precedes it in the frame. */
   readonly order?: ScanOrder;
-  /** Requires a node of release 12 or later, and `siblings`, which precedes it in the frame. */
+  /** Requires `siblings`, which precedes it in the frame. */
   readonly segment?: Segment;
 }
 

@@ -44,7 +44,7 @@ interface IndexKeysOfPass {
   readonly left: IndexKeysLeft;
 }
 
-/** This record is separate from the erasure record, which release 0.11.0 must be able to read after a rollback. */
+/** This record is separate from the erasure record, whose stored layout is older and frozen. */
 export interface IndexKeysRecord {
   /** The index keys that the completed pass has left on all nodes. */
   readonly completed?: IndexKeysOfPass | undefined;
