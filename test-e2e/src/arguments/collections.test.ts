@@ -8,6 +8,7 @@ const { collection, counters, openDatabase, queue } = collections;
 const User = z.object({ name: z.string().optional() });
 const ignore = () => undefined;
 const page = { order: 'ascending', limit: 1, cursor: undefined };
+const [segment, { signal }] = [{ index: 0, count: 1 }, new AbortController()];
 const ports: collections.Ports = {
   clock: { wallMs: () => 0, monotonicMs: () => 0 },
   timers: { set: () => ({ cancel: ignore }) },
@@ -30,12 +31,17 @@ it('each call of a database accepts an argument of another type, or throws an er
   tags: 'thorough',
 }, async () => {
   await using kv = await openKv({ timeoutMs: 60_000 });
-  await using db = await openDatabase(kv, 'app', {
-    users: collection(User, { unique: { byName: 'name' } }),
-    stock: counters(),
-    mail: queue(z.string()),
-    idle: queue(z.string()),
-  });
+  await using db = await openDatabase(
+    kv,
+    'app',
+    {
+      users: collection(User, { unique: { byName: 'name' } }),
+      stock: counters(),
+      mail: queue(z.string()),
+      idle: queue(z.string()),
+    },
+    { changesKeptMs: 60_000 },
+  );
   const worker = db.idle.work(ignore);
   const calls: Record<string, Call> = {
     ...methodCalls('', () => collections, {
@@ -50,14 +56,21 @@ it('each call of a database accepts an argument of another type, or throws an er
         },
       ],
       queue: [User, { backoffMs: [1], leaseMs: 1000, timeoutMs: 1000 }],
-      openDatabase: [kv, 'other', { stock: counters() }, { timeoutMs: 1000, onError: ignore, ports }],
+      openDatabase: [kv, 'other', { stock: counters() }, { timeoutMs: 1000, onError: ignore, changesKeptMs: 0, ports }],
     }),
-    ...methodCalls('db.', () => db, { transaction: [ignore, { idempotencyKey: 'key', timeoutMs: 60_000 }] }),
-    ...methodCalls('users.', () => db.users, { ...shared.users, page: [page] }),
+    ...methodCalls('db.', () => db, {
+      transaction: [ignore, { idempotencyKey: 'key', timeoutMs: 60_000 }],
+      dropIndex: ['users', 'gone'],
+    }),
+    ...methodCalls('users.', () => db.users, { ...shared.users, page: [{ ...page, segment }] }),
     ...methodCalls(
       'users.',
       () => db.users,
-      { list: [{ order: 'ascending' }], watch: ['a', { signal: new AbortController().signal }] },
+      {
+        list: [{ order: 'ascending', segment }],
+        watch: ['a', { signal }],
+        changes: [{ cursor: undefined, segment, start: 'now', signal, onCursor: ignore, onUnreadable: ignore }],
+      },
       readFirst,
     ),
     ...methodCalls('index.', () => db.users.byName, { get: ['Ada'], page: [[], { ...page, range: { gt: 'A' } }] }),
