@@ -28,6 +28,7 @@ import * as slowReads from './slow-read-bugs.ts';
 import * as splits from './split-bugs.ts';
 import * as storage from './storage-bugs.ts';
 import * as strong from './strong-bugs.ts';
+import * as feed from './feed-bugs.ts';
 import * as strongWatch from './strong-watch-bugs.ts';
 import * as watch from './watch-bugs.ts';
 
@@ -38,6 +39,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   ...showing('eventual', manyKeys),
   ...showing('eventual', slowReads),
   ...showing('watch', watch),
+  ...showing('watch', feed),
   ...showing('strong-watch', strongWatch),
   ...showing('siblings', siblings),
   ...showing('siblings', contexts).map((bug) => ({ ...bug, needsShortContexts: true })),

@@ -315,6 +315,9 @@ const conditionsOfBugs: Readonly<Record<string, readonly Condition[]>> = {
   'serves-old-partitions': [splitsEarly],
   'sheds-gossip': [burstOfChanges],
   'logs-no-expiry': [keyspace('eventual', ({ ttlShare }) => ttlShare > 0)],
+  'skips-lost-journal': [hasOneCopy, repairs],
+  'gap-drops-all-journals': [repairs, keyspace('eventual', ({ replicas, keys }) => replicas === 3 && keys > 5)],
+  'full-first-reply': [keyspace('eventual', ({ keys }) => keys > 5)],
   'skips-purged-deletions': [
     purgesSoon,
     keyspace(

@@ -1,5 +1,6 @@
 /** Bugs that show only to the watchers of a strong keyspace. */
 import { RegisterRead, Voters } from '@kv/quorum';
+import type { JournalEntry, Message } from '@kv/wire';
 import type { PlantedBug } from '../scenario/planted-bug.ts';
 import { withParts } from '../watches/watch-parts.ts';
 
@@ -48,4 +49,31 @@ export const watchersReadApart: PlantedBug = {
       return ofKeys;
     },
   }),
+};
+
+/** Such an entry looks like that of a deletion, which a client has made. */
+function asRemoval({ version, ...entry }: JournalEntry): JournalEntry {
+  return {
+    ...entry,
+    isExact: false,
+    ...(version && { version: { ...version, actor: version.actor.replace(/^0{32}$/, '1'.repeat(32)) } }),
+  };
+}
+
+export const anyEntryDeletes: PlantedBug = {
+  name: 'any-entry-deletes',
+  wrong: 'reports a key without a value as deleted, also after the entry of a refused condition or an unfinished write',
+  strategies: withParts(({ peers }) => ({
+    peers: {
+      ask: ((request) => {
+        const answered: typeof request.answered = (answer) => {
+          const reply: Message = answer;
+          request.answered(
+            reply.type === 'journal-reply' ? { ...answer, entries: reply.entries.map(asRemoval) } : answer,
+          );
+        };
+        peers.ask({ ...request, answered });
+      }) as typeof peers.ask,
+    },
+  })),
 };
