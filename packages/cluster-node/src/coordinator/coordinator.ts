@@ -39,8 +39,8 @@ import type {
 import { originOf } from '../base/tenants.ts';
 import { deadlineOf } from '../base/time-to-live.ts';
 import type { InboundRequest, Reply } from '../cluster/calls/handler.ts';
-import { allEnded } from './eventual/all-ended.ts';
 import { recordsOfPage } from './eventual/page-records.ts';
+import { startPage } from './eventual/start-page.ts';
 import { startWrite } from './eventual/start-write.ts';
 import { plainReader, siblingReader, strongReader } from './readers.ts';
 import type { CoordinatorDependencies } from './request/dependencies.ts';
@@ -140,14 +140,11 @@ export class Coordinator {
     if (backupBarrier.delay(() => this.putPage(page, options, done, refused), refused)) return;
     const keyspace = knownKeyspace(topology(), options.keyspace);
     const records = recordsOfPage(this.#dependencies, page, keyspace);
-    const contextOf = (key: Uint8Array): RequestContext<RequestPlan> =>
-      this.#writeContext({ ...options, key, level: 'quorum', isPaged: true }, 'eventual', ended.refused);
-    const ended = allEnded(records.length, done, refused);
-    const { version } = page;
-    // All records are planned before the first is sent, so that a refusal means that nothing was done.
-    const writes = records.map((record) => ({ requestContext: contextOf(record.key), write: { version, record } }));
-    admitStamp(clocks, version);
-    for (const write of writes) startWrite(this.#dependencies, this.#plans, write, ended.done);
+    const requestOf = (key: Uint8Array): DeleteRequest => ({ ...options, key, level: 'quorum' });
+    const requestContext = this.#writeContext(requestOf(records[0]?.key as Uint8Array), 'eventual', refused);
+    admitStamp(clocks, page.version);
+    const planOf = (key: Uint8Array): RequestPlan => this.#plan(requestOf(key), 'w', 'eventual', keyspace.id);
+    startPage(this.#dependencies, requestContext, { version: page.version, records, planOf }, done, refused);
   }
 
   /** Writes a tombstone. The callbacks and errors are those of `put`. */

@@ -7,18 +7,18 @@ export const pageWithoutQuorum: PlantedBug = {
   wrong: 'acknowledges a page that only one owner has',
   strategies: (defaults) => ({
     ...defaults,
+    // This identifies the pages of a restore: they are the only writes without a coordinator that keeps hints.
     writeOperation: (plan, ...rest) =>
-      defaults.writeOperation('isPaged' in plan && plan.isPaged === true ? { ...plan, needed: 1 } : plan, ...rest),
+      defaults.writeOperation(plan.coordinator === undefined ? { ...plan, needed: 1 } : plan, ...rest),
   }),
 };
 
 export const pageLosesRecord: PlantedBug = {
   name: 'page-loses-record',
-  wrong: 'stores only the first record of a page from another node, and acknowledges all',
+  wrong: 'stores only the first record of a page from another node',
   memberFrame(frame) {
-    const { header, message: page } = decodeFrame(frame);
-    const first = page.type === 'member-page' ? page.parts[0]?.message : undefined;
-    if (page.type !== 'member-page' || first?.type !== 'replica-write') return frame;
-    return encodeFrame(header, { ...page, parts: page.parts.map((part) => ({ ...part, message: first })) });
+    const { header, message } = decodeFrame(frame);
+    if (message.type !== 'replica-page') return frame;
+    return encodeFrame(header, { ...message, records: message.records.slice(0, 1) });
   },
 };

@@ -33,7 +33,7 @@ export interface ReplicaPageRecord {
   readonly value: Uint8Array;
 }
 
-/** A coordinator of 0.12.0 sends this page to an owner. It is answered by `replica-write-reply`, once all records are durable. */
+/** A coordinator sends this page to an owner. It is answered by `replica-write-reply`, once all records are durable. */
 export interface ReplicaPage {
   readonly type: 'replica-page';
   readonly partition: number;
