@@ -16,7 +16,7 @@ import { type LongPoll, LongPolls, type PollOrigin, unknownWatcher } from '../..
 import type { TopologyFollower } from '../../cluster/consensus/topology-follower.ts';
 import { journalOf } from '../../cluster/topology/journal-settings.ts';
 import { knownKeyspace } from '../../coordinator/request/request-plan.ts';
-import type { ScanEntry, ScanRequest, ScanResult } from '../../coordinator/scan/scan-request.ts';
+import { planScan, type ScanEntry, type ScanRequest, type ScanResult } from '../../coordinator/scan/scan-request.ts';
 import { askAgainMs } from './ask-member.ts';
 import { ChangeFeed, type ChangeFeedParts } from './change-feed.ts';
 import { filterOf, readCursor } from './cursor-filter.ts';
@@ -195,8 +195,18 @@ export class ChangePolls {
     const listed = page.entries.flatMap((entry) => entry.siblings ?? [entry]);
     if (await hasLoggedExpiry(this.#parts, cursor, listed)) return this.#stall(cursor);
     const found = { states: page.entries.map(listedState), lengths: listed.map(({ length }) => length) };
-    if (page.cursor === undefined) return { ...found, event: 'synced', cursor: following };
-    return { ...found, cursor: { ...following, listing: page.cursor } };
+    // `synced` has the cursor of the last page. So a client that takes one change in each run would never get past the last key.
+    const only = request.limit === 1 ? page.entries[0] : undefined;
+    const next = page.cursor ?? (only && this.#cursorAfter(request, only.key));
+    if (next === undefined) return { ...found, event: 'synced', cursor: following };
+    return { ...found, cursor: { ...following, listing: next } };
+  }
+
+  /** Returns the cursor with which this scan continues after the key. */
+  #cursorAfter(request: ScanRequest, after: Uint8Array): Uint8Array | undefined {
+    const topology = this.#parts.topology();
+    const plan = planScan(topology, { ...request, cursor: undefined }, 0);
+    return plan.cursorAt({ partition: topology.partitionOf(after), after })?.cursor;
   }
 
   /** Resolves to undefined if the feed has found a gap. */

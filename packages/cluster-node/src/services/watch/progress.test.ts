@@ -67,3 +67,16 @@ it('gets small replies after a quiet time too', async () => {
   while (sizes.length < 5) sizes.push((await mirror.poll(a)).states.length);
   expect(sizes).toEqual([1, 2, 4, 8, 16]);
 });
+
+it('gets past the last key of a listing with one change in each run', async () => {
+  await start();
+  for (const key of ['{tag}/1', '{tag}/2']) await cluster.put(a, key, '1');
+  let { cursor } = await new TestMirror(cluster, 'default', '{tag}/').poll(a);
+  const seen: string[][] = [];
+  while (seen.length < 3) {
+    const job = Object.assign(new TestMirror(cluster, 'default', '{tag}/'), { cursor });
+    ({ cursor } = await job.poll(a));
+    seen.push(job.seen);
+  }
+  expect(seen).toEqual([['{tag}/1=1'], ['{tag}/2=1'], ['synced']]);
+});
