@@ -215,6 +215,31 @@ export class ClusterFolder {
     this.#writeCluster();
   }
 
+  /**
+   * Remembers the rack of these members, so that later invitations name it. A listed node that has left, or has yet to join, follows
+   * the other nodes of its server.
+   * @param present all members of the cluster
+   */
+  nameRack(rack: string, names: readonly string[], present: readonly MemberConfig[]): void {
+    const named = (each: MemberConfig): MemberConfig => {
+      const [model] = [
+        ...present.filter(({ name }) => name === each.name),
+        ...membersOn(hostOf(each.address), present),
+      ];
+      return model !== undefined && names.includes(model.name) ? { ...each, rack } : each;
+    };
+    const { topology, joined = [] } = this.#cluster;
+    const members = topology.members.map(named);
+    // The racks of the initial nodes also say whether these run as `kv@NAME`, and that must not change.
+    const keepsLayout = perMachineIn(members) === perMachineIn(topology.members);
+    this.#cluster = {
+      ...this.#cluster,
+      topology: keepsLayout ? { ...topology, members } : topology,
+      joined: joined.map(named),
+    };
+    this.#writeCluster();
+  }
+
   /** @throws CommandError if this folder cannot sign certificates */
   checkSigner(): void {
     this.#signer();

@@ -366,3 +366,18 @@ describe('the address of a removed server', () => {
     expect(await written('stopped')).toBe('[]');
   });
 });
+
+it('follows the renaming of a rack, also with a server that has yet to join', async () => {
+  open(starts);
+  await poll();
+  const [first = ''] = names();
+  await written(`${first}.invitation`);
+  members = members.map((member) => ({ ...member, rack: `zone-${member.rack}` }));
+  wanted = 7;
+  await poll();
+  expect(servers.all.map(({ rack }) => rack)).toEqual(['zone-a', 'zone-b', 'zone-c', 'zone-a']);
+  await joins(first);
+  members = members.map((member) => ({ ...member, rack: 'one' }));
+  await poll();
+  expect(servers.all.map(({ rack }) => rack)).toEqual(['one', 'one', 'one', 'one']);
+});

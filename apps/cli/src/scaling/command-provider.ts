@@ -71,6 +71,7 @@ export class CommandProvider implements Provider, AsyncDisposable {
 
   async follow(size: ClusterSize, leave: (member: string) => Promise<void>): Promise<void> {
     const { servers, now } = this.#options;
+    this.#followRacks(size.members);
     this.#members = size.members;
     for (const server of servers.all) await this.#observe(server, size);
     await this.#forgetReusedAddresses();
@@ -101,6 +102,17 @@ export class CommandProvider implements Provider, AsyncDisposable {
     await Promise.all(ending);
     const open = servers.all.filter(({ name }) => !this.#isMember(name)).map(({ name }) => name);
     if (open.length > 0) say(`run kv scale again to finish starting or stopping ${open.join(', ')}`);
+  }
+
+  /** Gives each server the rack that it has now. A server that has yet to join follows the renaming of its rack. */
+  #followRacks(members: readonly Member[]): void {
+    const { servers } = this.#options;
+    for (const server of servers.all) {
+      const isThere = (member: Member): boolean => keyOf(member) === keyOf(server);
+      const mates = members.some(isThere) ? [] : this.#members.filter(isThere);
+      const [model] = [server, ...mates].flatMap(({ name }) => members.filter((each) => each.name === name));
+      if (model !== undefined && model.rack !== server.rack) servers.update(server.name, { rack: model.rack });
+    }
   }
 
   #isMember(name: string): boolean {
@@ -262,10 +274,11 @@ export class CommandProvider implements Provider, AsyncDisposable {
     );
   }
 
+  /** Only the racks of members count, because a server that has yet to join may have a former name. */
   #racks(): Rack[] {
     const staying = this.#members.filter(({ change }) => change !== 'leaving');
     const all = [...staying, ...this.#pending().map((server) => ({ ...server, state: 'alive' }))];
-    return [...new Map([...this.#members, ...all].map((each) => [keyOf(each), each])).values()].map((location) => {
+    return [...new Map(this.#members.map((each) => [keyOf(each), each])).values()].map((location) => {
       const there = all.filter((each) => keyOf(each) === keyOf(location));
       const live = there.filter(({ state }) => state === 'alive').length;
       const alive = this.#members.filter((each) => there.includes(each) && each.state === 'alive').length;

@@ -100,6 +100,20 @@ export const members: Section = {
       load: () => import('../commands/data-centre.ts'),
     }),
     define({
+      name: 'rack',
+      summary: 'put running nodes into a rack, or rename one',
+      about: [
+        'To rename a rack, name all its nodes. Running clients, invitations and kv scale follow the new name, and nodes keep it if they restart with their old options.',
+        'It is refused if replicas would move, or if the nodes of one server would be in different racks.',
+      ],
+      forms: ['NAME NODE…'],
+      options: { ca },
+      args: [2, Infinity],
+      examples: [['eu-west-1a node-1 node-4', 'name the rack of these two nodes like their zone']],
+      synonyms: ['zone'],
+      load: () => import('../commands/rack.ts'),
+    }),
+    define({
       name: 'split',
       summary: 'double the number of partitions',
       about: [

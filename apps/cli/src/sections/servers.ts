@@ -12,7 +12,7 @@ export const servers: Section = {
       summary: 'make a cluster of several machines, and print a command for each',
       about: [
         'It makes the certificates, and starts nothing. Paste each command that it prints into a shell on its server.',
-        'A server is written [NAME=]HOST[:PORT][@[DATA-CENTRE/]RACK]. The replicas of a key go to different racks.',
+        'A server is written [NAME=]HOST[:PORT][@[DATA-CENTRE/]RACK]. The replicas of a key go to different racks. In a cloud, name the racks like the zones.',
         'A node uses one core for requests. On three servers or more, --per-machine uses more cores: begin with one node for every two cores. Each server then counts as a rack, and its nodes run as services of systemd.',
       ],
       forms: ['HOST HOST HOST', '--topology FILE'],

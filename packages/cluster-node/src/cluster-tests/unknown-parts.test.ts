@@ -98,6 +98,10 @@ const stories: Record<MemberChange['kind'], Story> & Record<string, Story> = {
   },
   'name-data-centre': () =>
     changeMembers({ kind: 'name-data-centre', dataCentre: 'berlin', from: state().members[0]!.dataCentre }),
+  async 'name-rack'() {
+    for (const rack of ['a', 'zone-a'])
+      await changeMembers({ kind: 'name-rack', rack, members: [nameOf(present()[0]!)] });
+  },
   async remove() {
     const member = await join();
     await lose(member);

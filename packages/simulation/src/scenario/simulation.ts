@@ -46,6 +46,7 @@ import {
 } from './planted-bug.ts';
 import { Probes } from './probes.ts';
 import { Recorder } from './recorder.ts';
+import { RackNamings } from './rack-namings.ts';
 import { Renames } from './renames.ts';
 import { Repairs } from './repairs.ts';
 import { type ScenarioName, scenarios } from './scenarios.ts';
@@ -84,6 +85,7 @@ export class Simulation {
   readonly copiesMove: boolean;
   readonly hasRenames: boolean;
   readonly splits: Splits;
+  readonly rackNamings: RackNamings | undefined;
   readonly plan: readonly FaultEpisode[];
   readonly recorder: Recorder;
   readonly bank: Bank | undefined;
@@ -171,6 +173,9 @@ export class Simulation {
     // Each simulated node has a clock of its own, and the nodes of one server must not disagree about the time.
     const sharesHosts = !needsTime && random.fork('sharing').chance(sharingShareOf(scenario, bug));
     this.#membership = copiesMove ? new MembershipChanges({ ...shared, random, focus, sharesHosts }) : undefined;
+    const naming = { ...shared, random: random.fork('rack-namings'), mayMerge: !sharesHosts };
+    const namesRacks = copiesMove && bug === undefined && random.fork('rack-names').chance(0.25);
+    this.rackNamings = namesRacks ? new RackNamings(naming) : undefined;
     this.#watchers =
       witness &&
       new Watchers(
@@ -232,7 +237,7 @@ export class Simulation {
   /** The violations that can already be detected while the run continues. */
   get witnessed(): readonly Violation[] {
     const real = this.#clients.filter((client) => client instanceof RealClient);
-    const observers = [this.#witnesses, this.#lockers, this.#renames, this.splits, ...real];
+    const observers = [this.#witnesses, this.#lockers, this.#renames, this.rackNamings, this.splits, ...real];
     return [...this.#violations, ...observers.flatMap((observer) => observer?.violations ?? [])];
   }
 
@@ -296,6 +301,7 @@ export class Simulation {
     for (const scanner of this.#scanners) scanner.begin();
     this.#lockers?.begin();
     this.#renames?.begin(this.options.workload.durationMs);
+    this.rackNamings?.begin(this.options.workload.durationMs);
     this.splits.begin();
     for (const { at, byMs } of this.options.leaps) world.scheduler.after(at, () => world.leap(byMs));
     this.#watchers?.begin();

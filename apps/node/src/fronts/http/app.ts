@@ -18,6 +18,7 @@ import { addClusterRoutes, type ClusterRoutesDependencies } from './cluster/clus
 import { addFoundingRoute } from './cluster/founding-route.ts';
 import { addFramesRoute } from './cluster/frames-route.ts';
 import { addDataCentreRoute } from './cluster/data-centre-route.ts';
+import { addRackRoute } from './cluster/rack-route.ts';
 import { addDiskRoutes, type DiskRoutesDependencies } from './cluster/disk-routes.ts';
 import { addErasureRoutes, type ErasureRoutesDependencies } from './cluster/erasure-routes.ts';
 import { addMaintenanceRoutes, type MaintenanceRoutesDependencies } from './cluster/maintenance-routes.ts';
@@ -148,6 +149,7 @@ export function createHttpApp(dependencies: HttpAppDependencies): HttpApp {
   addHistoryRoute(app, dependencies);
   addMemberRoutes(app, dependencies);
   addDataCentreRoute(app, dependencies);
+  addRackRoute(app, dependencies);
   addMaintenanceRoutes(app, dependencies);
   addPlanRoutes(app, dependencies);
   addSplitRoute(app, dependencies);

@@ -467,7 +467,7 @@ export class Cluster implements ClusterView {
     if (this.#topology !== undefined && state.epoch < this.#topology.epoch) return;
     this.#topology = new TopologyView(
       state,
-      this.#place(state, this.#target.nodes, this.#home?.centreIn(state), this.#target.rack),
+      this.#place(state, this.#target.nodes, this.#home?.centreIn(state), this.#home?.rack),
       this.#ports.fitQuorum,
     );
     this.#peers.keepOnly([...this.#target.nodes, ...state.members.map(({ address }) => address)]);

@@ -43,6 +43,9 @@ export class Home {
   /** The ids of the members by their addresses, seeds included, for each data centre. */
   #addresses = new Map<string | undefined, Map<string, string>>();
   #site: Site | undefined;
+  #rack: string | undefined;
+  /** The ids of the members of the client's rack. They identify the rack if it is renamed. */
+  #rackMembers: ReadonlySet<string> = new Set();
   /** The data centre that gets the requests. */
   #used: string | undefined;
   /** Set while the client is away from home. Marks the sessions whose node has caught up, or was asked and has not answered yet. */
@@ -51,6 +54,11 @@ export class Home {
 
   constructor(dependencies: HomeDependencies) {
     this.#dependencies = dependencies;
+  }
+
+  /** The present name of the client's rack, as of the last call of {@link centreIn}. */
+  get rack(): string | undefined {
+    return this.#rack ?? this.#dependencies.target.rack;
   }
 
   /** Returns the data centre to use with this topology. */
@@ -123,16 +131,26 @@ export class Home {
       const found = `no node is in the data centre ${JSON.stringify(target.dataCentre)}; the cluster has ${names}`;
       ports.warn?.('KV_UNKNOWN_DATA_CENTRE', `${found}. The client prefers ${site?.name ?? 'none'}`);
     }
-    this.#warnOfUnknownRack(members.filter(({ dataCentre }) => site === undefined || dataCentre === site.name));
+    this.#findRack(members.filter(({ dataCentre }) => site === undefined || dataCentre === site.name));
   }
 
-  /** @param members those of the home data centre */
-  #warnOfUnknownRack(members: readonly TopologyMember[]): void {
+  /**
+   * Finds the rack that the client has named. If no member has that name any more, the client follows the rack's members.
+   * @param members those of the home data centre
+   */
+  #findRack(members: readonly TopologyMember[]): void {
     const { ports, target } = this.#dependencies;
-    if (target.rack === undefined || members.some(({ rack }) => rack === target.rack)) return;
+    if (target.rack === undefined) return;
+    const found =
+      members.find(({ rack }) => rack === target.rack) ?? members.find(({ id }) => this.#rackMembers.has(id));
+    if (found !== undefined) {
+      this.#rack = found.rack;
+      this.#rackMembers = new Set(members.flatMap(({ id, rack }) => (rack === found.rack ? id : [])));
+    }
+    if (found?.rack === target.rack) return;
     const names = [...new Set(members.flatMap(({ rack }) => rack ?? []))].sort().join(', ') || 'no racks';
-    const found = `no node is in the rack ${JSON.stringify(target.rack)}; ${this.#site?.name ?? 'the cluster'} has ${names}`;
-    ports.warn?.('KV_UNKNOWN_RACK', `${found}. The client prefers none`);
+    const unknown = `no node is in the rack ${JSON.stringify(target.rack)}; ${this.#site?.name ?? 'the cluster'} has ${names}`;
+    ports.warn?.('KV_UNKNOWN_RACK', `${unknown}. The client prefers ${found?.rack ?? 'none'}`);
   }
 
   /** @param seeds the member at each seed, if it is known */

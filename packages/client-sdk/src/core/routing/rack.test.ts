@@ -141,3 +141,19 @@ it('a watch returns to the rack when the node there has restarted', async () => 
   await kv.close();
   await cluster.settle(watching);
 });
+
+it('a running client follows its rack through two renamings, until a node has its name again', async () => {
+  const { cluster, gets } = await setUp('a b c', '?rack=b');
+  const getsAfter = async (node: number, rack: string) => {
+    cluster.node(node).rack = rack;
+    cluster.epoch += 1;
+    // The client limits how often it fetches the topology.
+    await cluster.time.pass(5000);
+    await gets();
+    return gets();
+  };
+  expect(await getsAfter(1, 'zone-b')).toEqual([0, keys.length, 0]);
+  expect(cluster.warnings).toEqual(['KV_UNKNOWN_RACK']);
+  expect(await getsAfter(1, 'west-b')).toEqual([0, keys.length, 0]);
+  expect(await getsAfter(2, 'b')).toEqual([0, 0, keys.length]);
+});

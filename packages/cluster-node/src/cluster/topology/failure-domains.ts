@@ -14,7 +14,7 @@ export const dataCentreOf: DomainOf = ({ dataCentre = '' }) => dataCentre;
  * As on the ring, a member without a rack is a rack of its own. Racks in different data centres differ even if they
  * have the same name.
  */
-export const rackOf: DomainOf = ({ id, rack, dataCentre = '' }) =>
+export const rackOf = ({ id, rack, dataCentre = '' }: Omit<TopologyMember, 'address'>): string =>
   rack === undefined ? id : JSON.stringify([dataCentre, rack]);
 
 /** Returns the size of the largest group among these members. */

@@ -17,6 +17,7 @@ import { checkMoveCount, checkUp, mustCountMoves } from '../../cluster/topology/
 import { emptyElastic, growRing, ownersInSteps, withRing } from '../../cluster/topology/next-ring.ts';
 import { copiesWanted, countSharing, isLeaving, stayingOwners } from '../../cluster/topology/places.ts';
 import { awaitedUntilMs, withRemoved, withSuccessor } from '../../cluster/topology/removed-members.ts';
+import { presentRack } from '../../cluster/topology/renamed-racks.ts';
 import { type MemberConfig, nextName } from '../../cluster/topology/topology-config.ts';
 import { mostPartitions } from '../split/split.ts';
 import { checkFewerWanted, withLeaveMarked } from './automatic-leaves.ts';
@@ -24,6 +25,7 @@ import { withoutCentres } from './centre-removal.ts';
 import { type CentreNaming, hasCentre, readyFor, usualCentre, withCentreNamed } from './centre-changes.ts';
 import { inheritsShare, withNewMember } from './join-beside.ts';
 import { addressTaken, checkCanJoin } from './join-checks.ts';
+import { type RackNaming, withRackNamed } from './rack-changes.ts';
 import {
   adviceOnLostCentre,
   deadNamed,
@@ -70,6 +72,8 @@ export type MemberChange =
   | (RoomOptions & { readonly kind: 'weigh'; readonly name: string; readonly weight: number })
   /** Assigns members to a data centre, or renames their data centre. No replica moves. */
   | CentreNaming
+  /** Puts members into a rack, or renames their rack. No replica moves. */
+  | RackNaming
   /** Removes a member that is down for good. `alongWith` names further such members, which are removed in the same epoch. */
   | (RemovalOptions &
       RoomOptions & {
@@ -137,6 +141,8 @@ function* changedBy(state: TopologyState, change: Exclude<MemberChange, Join>, s
       return yield* weighed(state, memberNamed(state, change.name), change.weight, stateOf);
     case 'name-data-centre':
       return withCentreNamed(state, change);
+    case 'name-rack':
+      return withRackNamed(state, change);
     case 'remove': {
       const leaver = memberNamed(state, change.name);
       // Count only the replicas that each keyspace will keep. The surplus ones cannot be dropped while this member is down,
@@ -198,6 +204,8 @@ function asFormerMember(state: TopologyState, change: Join): [TopologyState, Joi
     ...settings,
     ...(isFree && { name }),
     ...change.member,
+    // The server's own settings, and its entry too, may be older than a change of racks.
+    rack: neighboursOf(members, change.member)[0]?.rack ?? former.rack ?? change.member.rack,
     dataCentre: centreOnReturn(state, change.member, former),
   };
   return [withSuccessor(state, former.id, member.id), { ...change, member }];
@@ -215,12 +223,14 @@ function* joined(
   const { dataCentre, rack, weight } = gone ?? {};
   const neighbours = neighboursOf(members, given).filter(({ name }) => name !== instead);
   const [neighbour] = neighbours;
+  const centre = given.dataCentre ?? neighbour?.dataCentre ?? dataCentre ?? usualCentre(state);
+  const named = given.rack === undefined ? undefined : presentRack(state, given.rack, centre);
   const member = memberOf({
     ...given,
     name: given.name ?? instead ?? nextName(members),
     weight: given.weight ?? weight,
-    rack: given.rack ?? rackBeside(state, neighbours) ?? rack,
-    dataCentre: given.dataCentre ?? neighbour?.dataCentre ?? dataCentre ?? usualCentre(state),
+    rack: named ?? rackBeside(state, neighbours) ?? rack,
+    dataCentre: centre,
   });
   const known = members.find(({ id }) => id === member.id);
   if (known !== undefined) return withAddress(state, known, member.address, stateOf);

@@ -4,6 +4,8 @@ import type { Uses } from '../../base/basics.ts';
 import { RequestError } from '../../base/errors.ts';
 import type { StateOf } from '../../base/member-state.ts';
 import { atOnce, type Steps } from '../../base/time-slices.ts';
+import type { Handshake } from '../../cluster/calls/handshake.ts';
+import { requireRelease } from '../../cluster/calls/older-members.ts';
 import type { TopologyChanger, TopologyChangeResult } from '../../cluster/consensus/topology-changer.ts';
 import type { AddressBook } from '../../cluster/membership/address-book.ts';
 import { growRing, withRing } from '../../cluster/topology/next-ring.ts';
@@ -13,6 +15,7 @@ import { checkHandedBack, type HandBackStates } from './automatic-leaves.ts';
 import { describeCentreRemoval } from './centre-removal.ts';
 import { withMoment } from './data-loss.ts';
 import type { changeMembersInSteps, MemberChange } from './member-change.ts';
+import { rackRenamingRelease, replacesName } from './rack-changes.ts';
 import { answers, waitFrom } from './removal.ts';
 
 export interface ProposeMembersParts extends Uses<'clock' | 'corrected' | 'log' | 'options' | 'ready' | 'slices'> {
@@ -21,6 +24,7 @@ export interface ProposeMembersParts extends Uses<'clock' | 'corrected' | 'log' 
   readonly changer: TopologyChanger;
   readonly dataCentres: { completeWithout(lost: readonly string[]): number | undefined };
   readonly handBack: { status(): HandBackStates };
+  readonly handshake: Pick<Handshake, 'lastReleaseOf'>;
   readonly room: Room;
   readonly stateOf: StateOf;
   readonly strategies: { readonly changeMembers: typeof changeMembersInSteps };
@@ -80,7 +84,8 @@ function lostInRecovery(state: TopologyState, change: MemberChange): readonly st
  * remaining disks.
  */
 export function needsRoom(room: Room, change: MemberChange): boolean {
-  if (change.kind === 'join' || change.kind === 'recover' || change.kind === 'name-data-centre') return false;
+  const { kind } = change;
+  if (kind === 'join' || kind === 'recover' || kind === 'name-data-centre' || kind === 'name-rack') return false;
   return change.ignoreRoom !== true && room.isKnown;
 }
 
@@ -102,6 +107,8 @@ export function topologyAfter(
 function* changedInSteps(parts: ProposeMembersParts, state: TopologyState, change: MemberChange): Steps<TopologyState> {
   const { dataCentres, handBack, stateOf, strategies } = parts;
   if (change.kind === 'leave' && change.automatic === true) checkHandedBack(change.name, handBack.status());
+  if (change.kind === 'name-rack' && replacesName(state, change))
+    requireRelease(parts, rackRenamingRelease, 'the renaming of a rack');
   try {
     const timed = { ...change, wait: waitFrom(parts) };
     return yield* strategies.changeMembers(state, timed, stateOf);

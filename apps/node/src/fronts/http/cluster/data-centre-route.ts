@@ -5,20 +5,16 @@ import { caseWarnings } from '@kv/cluster-node/internal';
 import type { Hono } from 'hono';
 import { describeRoute, type DescribeRouteOptions } from 'hono-openapi';
 import { z } from 'zod';
-import { Problem } from '../../../base/problem-details.ts';
 import { jsonAnswer, problemResponses, timeoutParameter } from '../openapi/openapi-parts.ts';
 import { readJsonAs } from '../request/body.ts';
 import { readParameters } from '../request/parameters.ts';
+import { checkPlaceName } from './place-name.ts';
 import { requireDecided } from './topology-answers.ts';
 
 interface DataCentreRouteDependencies {
   /** @throws RequestError NOT_READY while there is no member */
   readonly member: () => Pick<ClusterNode, 'topology' | 'changeMembers'>;
 }
-
-/** Excludes the characters that commands use as separators around the names of data centres. */
-const nameForm = /^[^\s\p{C},=/@]+$/u;
-const maxNameBytes = 64;
 
 const namingSchema = z
   .strictObject({
@@ -63,10 +59,7 @@ export function addDataCentreRoute(
   app.put('/v1/cluster/data-centres/:name', describeRoute(describeNaming), async (context) => {
     const { incoming } = context.env;
     const dataCentre = context.req.param('name');
-    if (!nameForm.test(dataCentre) || Buffer.byteLength(dataCentre) > maxNameBytes) {
-      const form = `the name of a data centre must have at most ${maxNameBytes} bytes, and no space, comma, =, / or @`;
-      throw new Problem('INVALID_PARAMETER', `${form}, got ${JSON.stringify(dataCentre)}`);
-    }
+    checkPlaceName('data centre', dataCentre);
     const { timeoutMs } = readParameters(incoming, ['timeout']);
     const { nodes, from } = await readJsonAs(incoming, namingSchema);
     const here = member();

@@ -196,6 +196,8 @@ export function addMemberRoutes(app: Hono<{ Bindings: HttpBindings }>, { member 
     const { topology, warning } = requireDecided(result, here.topology, 'repeat the request with the same id');
     const joined = topology.members.find((each) => each.id === id);
     const advice = joined === undefined ? [] : adviceAfterJoin(topology, joined);
+    if (asked.rack !== undefined && joined?.rack !== undefined && joined.rack !== asked.rack)
+      advice.push(`${joined.name} is in the rack ${joined.rack}, which has replaced ${asked.rack}: kv rack changes it`);
     if (warning !== undefined) advice.push(warning);
     return context.json({
       name: joined?.name,
