@@ -97,7 +97,9 @@ export async function chooseBackup(target: Target, name: string | undefined, at:
   // A backup that covers the given moment restores it exactly, even if other backups are corrupted.
   const hiding = at === undefined ? await findHiding(target, best, spans, damaged) : [];
   if (hiding.length > 0) {
-    const moment = best.indexDamage === undefined ? '' : ` --at ${best.created.toISOString()}`;
+    // If the backup has a log, its name alone means one moment to a restore, and another one to a get or an export.
+    const hasLog = best.latest > best.created || best.indexDamage !== undefined;
+    const moment = hasLog ? ` --at ${best.latest.toISOString()}` : '';
     const choice = `To use the data of ${best.latest.toISOString()}, add --name ${best.name}${moment}`;
     const reason = `later data may exist, but a corrupted file makes it unreadable. ${choice}`;
     throw new CommandError([...hiding, reason].join('\n'), 'BACKUP_DAMAGED');

@@ -84,6 +84,10 @@ it('--from reads the backup that --name selects, at the moment of --at', async (
   expect((await read(`get c --name one --at ${moment.toISOString()}`)).out).toBe('second');
   await shell(`restore --from ${folder} --name one --keyspace default --as restored --yes`);
   expect((await shell('get c -k restored')).out).toBe('third');
+  // The advice about a corrupted description leads to the latest data.
+  writeFileSync(join(folder, 'first.json'), 'garbage');
+  const advice = /add (--name .*)/.exec((await read('get c')).err)?.[1];
+  expect((await read(`get c ${advice}`)).out).toBe('third');
   // The backup's own moment needs no log.
   writeFileSync(join(folder, pathOfIndex('one')), 'garbage');
   expect(await read('get c/deleted --name one')).toMatchObject({ code: 0, out: 'kept', err: '' });
