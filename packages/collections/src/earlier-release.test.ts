@@ -86,3 +86,19 @@ it('this release completes an index whose check 0.12.0 has given up at an unread
   const db = await store.open({ users: present.collection(Strict, options) });
   expect([await idsOf(db.users.byEmail.list('a')), await idsOf(old.users.byEmail.list('a'))]).toEqual([['a'], ['a']]);
 });
+
+it('0.12.0 neither writes nor queries an index whose name another function has taken, until the version rises', async () => {
+  const old = await openEarlier({ users: earlier.collection(User, { indexes: { key: ({ email }) => email } }) });
+  await old.users.put('a', { email: 'a' });
+  await old.users.key.page('a');
+  await (await store.open({ users: present.collection(User) })).dropIndex('users', 'key');
+  const indexes = { key: ({ email }: { email: string }) => email.toUpperCase() };
+  const db = await store.open({ users: present.collection(User, { indexes }) });
+  await db.ready();
+  const refused = [old.users.put('b', { email: 'b' }), old.users.key.page('a')];
+  expect(await Promise.all(refused.map(outcomeOf))).toEqual(['OUTDATED', 'OUTDATED']);
+  expect(await db.verify()).toEqual([]);
+  await store.open({ users: present.collection(User, { indexes, version: 2 }) });
+  const next = await openEarlier({ users: earlier.collection(User, { indexes, version: 2 }) });
+  expect(await idsOf(next.users.key.list('A'))).toEqual(['a']);
+});

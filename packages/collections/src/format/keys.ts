@@ -69,12 +69,12 @@ export class IndexKeys {
   constructor(
     collection: string,
     name: string,
-    { since, unique, spread }: { since: number; unique: boolean; spread: boolean },
+    { since, unique, spread }: { since: number; unique: boolean; spread: boolean | number },
   ) {
     this.#name = `index ${name} of ${collection}`;
     this.#prefix = indexPrefixOf(collection, name, since);
     this.#isUnique = unique;
-    this.#isSpread = spread;
+    this.#isSpread = Boolean(spread);
   }
 
   /** The key of an entry. In a unique index it has no id, so two records with the same values compete for it. */

@@ -60,3 +60,13 @@ it('a program cannot write a record without a field to which the declaring schem
   await store.open({ chats: collection(Before.extend({ pinnedAt: z.number().default(0) }), { indexes }) });
   expect(await outcomeOf(old.chats.put('a', { title: 'a' }))).toBe('OUTDATED');
 });
+
+it('a field that the stored record lacks is absent in a foreign index, even if the writer reads a default', async () => {
+  // This default is not stored, because the schema cannot read it back.
+  const old = await store.open({ chats: collection(Before.extend({ icon: z.url().default('/icon.png') })) });
+  const WithId = Before.extend({ icon: z.url().optional(), id: z.string().optional() });
+  const db = await store.open({ chats: collection(WithId, { indexes: { byTitle: ['title', 'icon', 'id'] } }) });
+  await db.ready();
+  await old.chats.put('a', { title: 'a' });
+  expect([await db.verify(), (await db.chats.byTitle.page('a')).items]).toEqual([[], [{ id: 'a', title: 'a' }]]);
+});

@@ -65,11 +65,15 @@ function newIndex(
   const dropped = stored?.dropped?.[index];
   // No record is written without the catalog, so a new collection is empty.
   if (dropped === undefined) return { ...shape, since: version, ready: stored === undefined };
-  return { ...shape, since: Math.max(version, dropped + 1), ready: false, source };
+  const next = { ...shape, since: Math.max(version, dropped + 1), ready: false };
+  // Only a program of this version can still write with the function of the dropped index.
+  const mayBeMistaken = source !== undefined && stored?.version === version;
+  return mayBeMistaken ? { ...next, spread: Number(shape.spread), source } : next;
 }
 
 /** A higher version may give records other values. So the index waits for a check, unless the program promises that it is stable. */
-function keptIndex(known: CatalogIndex, { stable }: DeclaredIndex, version: number, isSame: boolean): CatalogIndex {
-  const kept = known.ready && !isSame ? { ...known, ready: false, readyUntil: version } : known;
-  return stable && kept.readyUntil === version ? { ...kept, ready: true } : kept;
+function keptIndex(known: CatalogIndex, declared: DeclaredIndex, version: number, isSame: boolean): CatalogIndex {
+  const defined = isSame ? known : { ...known, ...declared.shape, source: undefined };
+  const kept = known.ready && !isSame ? { ...defined, ready: false, readyUntil: version } : defined;
+  return declared.stable && kept.readyUntil === version ? { ...kept, ready: true } : kept;
 }

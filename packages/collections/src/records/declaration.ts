@@ -86,7 +86,8 @@ function readIndex(schema: RecordSchema, name: string, index: Index, unique: boo
   if (fields.length === 0 || fields.some((field) => typeof field !== 'string')) {
     throw new CollectionError('INVALID_DECLARATION', `index ${name} must be a field, a list of fields, or a function`);
   }
-  const optionalFields = fields.filter((field) => staysAbsent(schema, field));
+  // Each record gets its id from its key.
+  const optionalFields = fields.filter((field) => field !== 'id' && staysAbsent(schema, field));
   const valuesOf = (record: Item): unknown[] => fields.map((field) => record[field]);
   return { shape: { fields, unique, spread }, stable, optionalFields, valuesOf };
 }
@@ -103,6 +104,6 @@ export function listOf(values: unknown): readonly unknown[] {
 }
 
 export function isSameShape(a: IndexShape, b: IndexShape | undefined): boolean {
-  if (a.unique !== b?.unique || a.spread !== b.spread) return false;
+  if (a.unique !== b?.unique || Boolean(a.spread) !== Boolean(b.spread)) return false;
   return a.fields?.length === b.fields?.length && (a.fields ?? []).every((field, at) => field === b.fields?.[at]);
 }

@@ -126,6 +126,19 @@ it('a running program maintains a function index that is declared again, unless 
   expect([await idsOf(db.users.key.list('OSLO')), await db.verify()]).toEqual([['a'], []]);
 });
 
+it('a program that starts after another function has taken the name of its index writes only if their results agree', async () => {
+  const lower = { users: collection(User, { indexes: { key: ({ city }) => city.toLowerCase() } }) };
+  await (await store.open(lower)).users.put('a', { email: 'a', city: 'Oslo' });
+  await drop('key');
+  const db = await store.open({ users: collection(User, { indexes: { key: ({ city }) => city.toUpperCase() } }) });
+  await db.ready();
+  const restarted = await store.open(lower);
+  expect(await outcomeOf(restarted.users.put('b', { email: 'b', city: 'Oslo' }))).toBe('INDEX_NOT_READY');
+  const minified = await store.open({ users: collection(User, { indexes: { key: (u) => u.city.toUpperCase() } }) });
+  await minified.users.put('c', { email: 'c', city: 'Oslo' });
+  expect([await idsOf(db.users.key.list('OSLO')), await db.verify()]).toEqual([['a', 'c'], []]);
+});
+
 it('a program declares its dropped index again although a newer program has added a function index', async () => {
   await running();
   const next = await store.open({ users: collection(User, { indexes: { key: ({ city }) => city.length } }) });

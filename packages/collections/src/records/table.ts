@@ -33,6 +33,11 @@ const lost = 'was dropped or restored since this program opened the database: op
 export class Table {
   readonly name: string;
   readonly declared: Declared;
+  /**
+   * The indexes that a function with another text has declared after a drop. That may be another function, or the same
+   * one after a minifier, so only their results can tell.
+   */
+  readonly doubtfulIndexes: readonly string[];
   /** The indexes as this program found them when it opened the database. */
   readonly #opened: CatalogCollection['indexes'];
 
@@ -40,6 +45,9 @@ export class Table {
     this.name = name;
     this.declared = declared;
     this.#opened = this.ofOwnVersion(catalog)?.indexes ?? {};
+    this.doubtfulIndexes = [...declared.indexes]
+      .filter(([index, { source }]) => (this.#opened[index]?.source ?? source) !== source)
+      .map(([index]) => index);
   }
 
   /** @throws CollectionError SCHEMA, OUTDATED */
@@ -160,12 +168,14 @@ export class Table {
   #valuesOf(index: string, stored: CatalogIndex, record: Item, value: unknown): readonly unknown[] | undefined {
     const own = this.#own(index, stored);
     if (own !== undefined) return own.valuesOf(record);
-    const isKnown = (field: string): boolean => record[field] !== undefined || this.#isAbsent(field, stored, value);
-    return stored.fields?.every(isKnown) === true ? stored.fields.map((field) => record[field]) : undefined;
+    const isAbsent = (field: string): boolean => this.#isAbsent(field, stored, value);
+    if (stored.fields?.every((field) => record[field] !== undefined || isAbsent(field)) !== true) return undefined;
+    // The declaring program does not see a value that this schema adds at each read.
+    return stored.fields.map((field) => (isAbsent(field) ? undefined : record[field]));
   }
 
   /**
-   * Returns true if the program that declares the index finds no value in this field either. That program may see a field
+   * Returns true if the program that declares the index finds no value in this field. That program may see a field
    * that this schema hides, and its schema or its migration may add the field.
    */
   #isAbsent(field: string, { optional }: CatalogIndex, value: unknown): boolean {

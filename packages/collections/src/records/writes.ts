@@ -27,7 +27,7 @@ export class RecordWriter {
   readonly #awaitSchema: AwaitSchema;
   readonly #sample: IndexSample | undefined;
 
-  /** @param sample guards the unique indexes in `insert`, `put` and `patch` */
+  /** @param sample guards the unique and the doubtful indexes in `insert`, `put` and `patch` */
   constructor(table: Table, attempt: Attempt, sample?: IndexSample, awaitSchema: AwaitSchema = unlimited) {
     this.#sample = sample;
     this.#table = table;
@@ -174,6 +174,7 @@ export class RecordWriter {
     const collection = table.forWritesIn(attempt.catalog());
     checkDefaults(encoded, `a record for ${table.name}`, { collection: table.name, id });
     const wanted = table.entriesOf(collection, record, encoded);
+    for (const index of table.doubtfulIndexes) await this.#sample?.check(index);
     const [old, entries] = [entriesIn(before?.value), wanted.map(({ key }) => key)];
     const keepsDeadline = before?.expiry.expiresAt === expiry.expiresAt && before?.expiry.ttlMs === expiry.ttlMs;
     for (const key of old) if (!entries.includes(key)) await this.#removeEntry(key, id);

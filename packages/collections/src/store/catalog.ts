@@ -14,7 +14,11 @@ export interface IndexShape {
   /** Null if a function computes the values. */
   readonly fields: readonly string[] | null;
   readonly unique: boolean;
-  readonly spread: boolean;
+  /**
+   * It is 0 or 1 for an index with a `source`. Release 0.12.0 ignores `source`, and would take any function of this name
+   * for its own. The number makes it see another definition.
+   */
+  readonly spread: boolean | number;
 }
 
 export interface CatalogIndex extends IndexShape {
@@ -32,7 +36,7 @@ export interface CatalogIndex extends IndexShape {
    * collection, because release 0.12.0 copies it when it raises the version.
    */
   readonly optional?: { readonly version: number; readonly fields: readonly string[] } | undefined;
-  /** The hash of the index's function, if a dropped index had this name. */
+  /** The hash of the index's function, if it took the name of a dropped index without a higher version. */
   readonly source?: string | undefined;
 }
 
