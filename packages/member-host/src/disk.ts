@@ -4,7 +4,8 @@
  */
 import { statfs } from 'node:fs/promises';
 import type { ClusterNodePorts, DiskSpace } from '@kv/cluster-node';
-import { diskSpaceOf, NodeFileSystem, openManifestOnWorker, WorkerJobs, ZstdCodec } from '@kv/lsm-storage';
+import { diskSpaceOf, NodeFileSystem, openManifestOnWorker, WorkerJobs } from '@kv/lsm-storage';
+import { ValueCodec } from './value-codec.ts';
 
 export type StoragePorts = Pick<ClusterNodePorts, 'fileSystem' | 'diskSpace' | 'openManifest' | 'jobs' | 'codec'>;
 
@@ -18,7 +19,7 @@ export function diskPorts(folder: string): StoragePorts {
     diskSpace: () => diskSpaceOf(folder),
     openManifest: async () => openManifestOnWorker(folder),
     jobs: new WorkerJobs({ directory: folder, compression: 'zstd' }),
-    codec: new ZstdCodec(),
+    codec: new ValueCodec(),
   };
 }
 

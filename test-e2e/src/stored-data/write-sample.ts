@@ -124,7 +124,7 @@ async function fillMemtables({ nodes, data }: LocalCluster, url: string): Promis
   const hasRun = async (name: string): Promise<boolean> =>
     (await readdir(join(data, name))).some((file) => file.endsWith('.run'));
   while (!(await Promise.all(nodes.map(({ name }) => hasRun(name)))).every(Boolean)) {
-    await ask('PUT', url, randomBytes(6000).toString('base64'));
+    await ask('PUT', url, randomBytes(8000).toString('base64'));
     // A flush takes a moment: what is written meanwhile only makes the sample larger.
     await sleep(100);
   }

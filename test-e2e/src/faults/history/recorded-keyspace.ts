@@ -96,7 +96,7 @@ function fingerprint(value: string): string {
   return `${name}/${createHash('sha256').update(value).digest('hex').slice(0, 16)}`;
 }
 
-/** Nothing that compresses: the members' disks are to be used, too. */
+/** The value shrinks by only a quarter, so that the members' disks are used too. */
 function uniqueValue(id: string, bytes: number): string {
   return `${id} ${randomBytes(bytes).toString('base64url').slice(0, bytes)}`;
 }

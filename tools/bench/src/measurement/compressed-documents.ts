@@ -7,9 +7,9 @@ export interface CompressedDocuments {
   readonly meanBytes: number;
 }
 
-/** Returns documents as a node stores them. */
+/** Returns documents as a node stores them: with zstd at level 1. */
 export function compressDocuments(count = 500): CompressedDocuments {
-  const [codec, random] = [new ZstdCodec(), new Random(1)];
+  const [codec, random] = [new ZstdCodec(1), new Random(1)];
   const values = Array.from({ length: count }, () => Buffer.from(codec.compress(makeDocument(random))));
   return { values, meanBytes: values.reduce((sum, { length }) => sum + length, 0) / count };
 }

@@ -13,8 +13,8 @@ it('documents are JSON of one size, and all differ', () => {
   }
 });
 
-it('a node compresses each document to between 1.5 and 2.5 kB', () => {
+it('a node compresses each document to between 1.2 and 1.7 kB', () => {
   const sizes = compressDocuments().values.map(({ length }) => length);
-  expect(Math.min(...sizes)).toBeGreaterThanOrEqual(1500);
-  expect(Math.max(...sizes)).toBeLessThanOrEqual(2500);
+  expect(Math.min(...sizes)).toBeGreaterThanOrEqual(1200);
+  expect(Math.max(...sizes)).toBeLessThanOrEqual(1700);
 });

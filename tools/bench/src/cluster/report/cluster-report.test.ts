@@ -59,7 +59,7 @@ describe('a report', () => {
     const report = makeReport(facts, { samples: [sample('get-cold', 'ours', 100)], failures: [] });
     const table = makeClusterTable(report, true);
     expect(table).toMatch(
-      /2,560 MiB, or 4\d\d MiB after compression. Our memory budget is 4\d MiB, .* MongoDB 256 MiB/,
+      /2,560 MiB, or 3\d\d MiB after compression. Our memory budget is 3\d MiB, .* MongoDB 256 MiB/,
     );
     expect(table).toMatch(/our disk reads \|\n.*\n\| `get-cold` .* 1\.25 \|/);
   });
