@@ -32,6 +32,7 @@ export class Matching {
   /** The stored objects that an unknown object of the result may be a spread of. Only their marks could tell. */
   readonly unclear: Set<unknown> = new Set();
   readonly #origins: Origins;
+  readonly #hasHiddenFields: boolean;
   /** The stored objects that the result still has. Of an untouched part, `#untouched` has only the outermost. */
   readonly #kept = new Set<unknown>();
   readonly #untouched = new Set<unknown>();
@@ -43,6 +44,7 @@ export class Matching {
   constructor(next: unknown, origins: Origins, hasHiddenFields = true) {
     const { readings } = origins;
     this.#origins = origins;
+    this.#hasHiddenFields = hasHiddenFields;
     this.form = this.#formOf(next, readings);
     const left = hasHiddenFields ? this.#missing(readings, true) : [];
     if (left.length === 0) return;
@@ -151,7 +153,7 @@ export class Matching {
   }
 
   #hasOrigin(next: unknown): boolean {
-    return this.#origins.of(next).length > 0;
+    return this.#hasHiddenFields && this.#origins.of(next).length > 0;
   }
 
   #isCopy([stored, read]: Reading, next: unknown): boolean {
@@ -160,7 +162,7 @@ export class Matching {
 
   /** Finds the old item for each new item. Only an item with the same origin, content or id gets the hidden fields of an old item. */
   #itemsOf(next: readonly unknown[], items: readonly Reading[]): unknown[] {
-    const [unused, hiding] = [new Set(items), new Set(items.filter(hidesFields))];
+    const [unused, hiding] = [new Set(items), new Set(this.#hasHiddenFields ? items.filter(hidesFields) : [])];
     const found: (Reading | undefined)[] = [];
     const match = (sign: (old: Reading, item: unknown, index: number) => boolean, only?: readonly boolean[]): void => {
       for (const [index, item] of next.entries()) {
@@ -179,7 +181,7 @@ export class Matching {
     if (hiding.size > 0) match(isSame);
     match(hasSameId);
     const lost = gone();
-    for (const [index, item] of next.entries()) {
+    for (const [index, item] of this.#hasHiddenFields ? next.entries() : []) {
       if (!isUnknown(item, index)) continue;
       const old = found[index];
       if (old === undefined) this.#noteUnknown(item, false);

@@ -14,8 +14,13 @@ export function itemsOf(readings: readonly Reading[]): Reading[] {
   return readings.flatMap(([stored, read]) => {
     if (!Array.isArray(stored) || !Array.isArray(read)) return [];
     const byPosition = stored.length === read.length ? read.map((item, at): Reading => [stored[at], item]) : [];
-    return itemsByContent(stored, read) ?? byPosition;
+    return (mayHide(stored, read) && itemsByContent(stored, read)) || byPosition;
   });
+}
+
+/** A quick test that takes the items by their positions. */
+function mayHide(stored: readonly unknown[], read: readonly unknown[]): boolean {
+  return stored.length !== read.length || stored.some((item, at) => hidesFields([item, read[at]]));
 }
 
 /** Pairs the objects of a list that the schema may have sorted or filtered. Returns undefined if the schema converts them. */
@@ -55,11 +60,8 @@ export function acrossRows(
 
 /** True if the schema has dropped a field, at any depth. */
 export function hidesFields([stored, read]: Reading): boolean {
-  if (Array.isArray(stored)) {
-    if (!Array.isArray(read)) return false;
-    const mayHide = stored.length !== read.length || stored.some((item, at) => hidesFields([item, read[at]]));
-    return mayHide && itemsOf([[stored, read]]).some(hidesFields);
-  }
+  if (Array.isArray(stored))
+    return Array.isArray(read) && mayHide(stored, read) && itemsOf([[stored, read]]).some(hidesFields);
   if (!isFields(stored) || !isFields(read)) return false;
   return Object.keys(stored).some((name) => !Object.hasOwn(read, name) || hidesFields([stored[name], read[name]]));
 }
