@@ -143,6 +143,8 @@ export class Scanner {
       if (!page.hasProgressed && !this.#hasSplit(page)) return unavailableAt(topology().epoch);
       // A walk that failed in the middle of a step may wrongly look finished.
       return pageOf(page, false);
+    } finally {
+      page.reads.stop();
     }
     return pageOf(page, walk.isOver);
   }

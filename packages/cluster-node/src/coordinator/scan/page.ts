@@ -8,8 +8,9 @@ import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import type { Coordinator } from '../coordinator.ts';
 import type { RequestContext } from '../request/request-driver.ts';
 import { knownKeyspace } from '../request/request-plan.ts';
+import { KeyReads } from './key-reads.ts';
 import type { MergedEntry } from './merge-answers.ts';
-import { type EntryOptions, type PageEntry, stateOf, stateRead } from './scan-entry.ts';
+import { type EntryOptions, isExpiredRegister, type PageEntry, stateOf, stateRead } from './scan-entry.ts';
 import type { ScanFailure, ScanPlan } from './scan-request.ts';
 
 /** The request for one page. `nowMs` is in milliseconds since 1970; all other times are monotonic. */
@@ -50,6 +51,10 @@ export class Page {
   /** The position of the next page, as in its cursor. */
   partition: number;
   after: Uint8Array | undefined;
+  readonly reads: KeyReads = new KeyReads(
+    (key) => this.#read(key),
+    (entry) => isExpiredRegister(entry, this.request),
+  );
   readonly #parts: PageParts;
   /** A page with this many bytes is full. */
   readonly #maxBytes: number;
@@ -95,12 +100,13 @@ export class Page {
   /** Adds the live keys among these entries until the page is full. If the owners' answers do not settle a key, a get reads it. */
   async take(entries: readonly MergedEntry[]): Promise<Taken> {
     const had = this.entries.length;
+    this.reads.expect(entries);
     for (const entry of entries) {
       if (this.isFull) return { outcome: 'full' };
       const { key } = entry;
       let state = stateOf(entry, this.request);
       if (state === 'unsettled') {
-        const result = await this.#read(key);
+        const result = await this.reads.resultOf(entry);
         if (result.outcome === 'absent') state = 'absent';
         else if (result.outcome === 'found' || result.outcome === 'siblings')
           state = stateRead(key, result, this.request);
@@ -109,11 +115,12 @@ export class Page {
       if (state !== 'absent' && !this.#add(state)) return { outcome: 'full' };
       this.after = key;
     }
+    this.reads.forget(entries);
     return { outcome: 'all', isMostlyDead: 2 * (this.entries.length - had) < entries.length };
   }
 
   /** Reads one key with an ordinary strict get. */
-  #read(key: Uint8Array): Promise<GetResult> {
+  async #read(key: Uint8Array): Promise<GetResult> {
     const { coordinator, clock, topology } = this.#parts;
     const { keyspace, quorum, deadline, origin, codecs } = this.request;
     const timeoutMs = Math.max(1, deadline - clock.monotonicMs());
@@ -121,7 +128,7 @@ export class Page {
     const { name } = knownKeyspace(topology(), keyspace.id);
     const counted = { r: quorum.number, level: quorum.level, sloppy: false };
     const request = { keyspace: name, key, timeoutMs, codecs, ...origin, ...counted };
-    return new Promise((done, refused) => coordinator.get(request, done, refused));
+    return await new Promise((done, refused) => coordinator.get(request, done, refused));
   }
 
   /**

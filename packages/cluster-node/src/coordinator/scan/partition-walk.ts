@@ -92,7 +92,14 @@ export class PartitionWalk implements Walk {
   }
 
   #read(partition: number): Promise<PartitionScanResult> {
-    return this.#reader.ofPartition(partition, this.#start, Math.max(minEntries, this.#page.room));
+    const { reads, request, room } = this.#page;
+    const reading = this.#reader.ofPartition(partition, this.#start, Math.max(minEntries, room));
+    if (request.kind === 'strong')
+      void reading.then(
+        (stretch) => stretch.outcome === 'scanned' && reads.expect(stretch.entries),
+        () => undefined,
+      );
+    return reading;
   }
 
   #readGroups(first: number, end: number): void {
@@ -126,6 +133,7 @@ export class PartitionWalk implements Walk {
       if (entries === undefined) partitions.set(partition, [entry]);
       else entries.push(entry);
     }
+    for (const entries of partitions.values()) this.#page.reads.expect(entries);
     return partitions;
   }
 }

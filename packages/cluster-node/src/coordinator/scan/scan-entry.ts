@@ -9,7 +9,7 @@ import {
   type FramePool,
   type ScannedEntry,
 } from '@kv/wire';
-import { isTombstoneMeta, plainMeta, valueCodecs } from '@kv/wire/internal';
+import { acceptedKindIn, isTombstoneMeta, plainMeta, valueCodecs } from '@kv/wire/internal';
 import type { KeyspaceKind } from '../../base/keyspace-kind.ts';
 import { isDeletion, isDropped, isExpired, readableRecord, type StoredRecord } from '../../base/record.ts';
 import type { FoundValue, GetResult } from '../../base/requests.ts';
@@ -56,6 +56,16 @@ export function stateOf(entry: MergedEntry, options: EntryOptions): KeyState {
 export function lacksValue(entry: MergedEntry, options: EntryOptions): boolean {
   const needsGet = entry.contested === true && (options.kind !== 'plain' || options.settled);
   return entry.value === undefined && !needsGet && stateOf(entry, options) === 'unsettled';
+}
+
+/** True for an expired value of a strong keyspace. */
+export function isExpiredRegister({ meta, value }: MergedEntry, { kind, nowMs }: EntryOptions): boolean {
+  if (kind !== 'strong' || value === undefined) return false;
+  try {
+    return acceptedKindIn(meta) === 'value' && isExpired(decodeRegisterValue(value), nowMs);
+  } catch {
+    return false;
+  }
 }
 
 /** Builds the entry from the result of a get. */

@@ -1,8 +1,9 @@
 import { setImmediate } from 'node:timers/promises';
 import { decodeFrame, encodeFrame, type Message } from '@kv/wire';
-import { afterEach, describe, expect, it } from 'vitest';
+import { afterEach, describe, expect, it, vi } from 'vitest';
 import { TestCluster } from '../../testing/test-cluster.ts';
 import type { TestMember } from '../../testing/test-member.ts';
+import { Coordinator } from '../coordinator.ts';
 import type { ScanEntry, ScanRequest } from './scan-request.ts';
 
 const turn = () => setImmediate();
@@ -99,6 +100,26 @@ describe('a scan of a strong keyspace', () => {
     const before = deletions();
     expect(await scanAll({ keyspace }, [a])).toEqual([]);
     expect(deletions()).not.toEqual(before);
+  });
+
+  it.each([undefined, 'ascending'] as const)('deletes expired values side by side (order: %s)', async (order) => {
+    await start();
+    const to = { type: 'put', value: new Uint8Array(1), contentType: 'text/plain', ttlMs: 5000 } as const;
+    const expired = keys.flatMap((key) => [`${key} 1`, `${key} 2`]);
+    await Promise.all(expired.map((key) => cluster.change(a, key, 'value', { to })));
+    for (const key of keys) await cluster.change(a, key, 'value');
+    await cluster.elapse(6000);
+    const get = Coordinator.prototype.get;
+    let [running, most, gets] = [0, 0, 0];
+    vi.spyOn(Coordinator.prototype, 'get').mockImplementation(function (this: Coordinator, request, done, refused) {
+      [most, gets] = [Math.max(most, (running += 1)), gets + 1];
+      get.call(this, request, (result) => ((running -= 1), done(result)), refused);
+    });
+    for (const member of [a, b]) {
+      expect((await scanAll({ keyspace, order }, [member])).map(({ key }) => textOf(key))).toEqual(keys);
+      expect(gets).toBe(expired.length);
+    }
+    expect(most).toBeGreaterThan(4);
   });
 
   it('ignores an answer that is not marked as containing registers', async () => {
