@@ -4,12 +4,13 @@
  */
 import type { Transport } from '@kv/client-sdk';
 import type { MemberConfig } from '@kv/cluster-node';
+import { DirectGets, type GetDirectly } from './direct-gets.ts';
 import type { EmbeddedCluster } from './embedded-cluster.ts';
 import { erase } from './erase.ts';
 import { EmbeddedError } from './errors.ts';
 import type { Clocks } from './time.ts';
 
-export const hostVersion = 2;
+export const hostVersion = 3;
 
 export interface EmbeddedNode {
   /** Such as `node-2`. Receipts use this name. */
@@ -36,6 +37,8 @@ export interface Serving {
 export interface Host {
   readonly addresses: readonly string[];
   readonly transport: Transport;
+  /** Undefined if the store has several nodes. */
+  readonly getDirectly: GetDirectly | undefined;
   readonly clocks: Clocks;
   readonly nodes: readonly EmbeddedNode[];
   backup(folder: string): Promise<void>;
@@ -63,7 +66,9 @@ export async function startHost(cluster: EmbeddedCluster): Promise<Host> {
     start: () => cluster.start([member]),
   });
   const inMemory = 'needs a store in a directory: pass the option data to openKv';
+  const gets = new DirectGets(transport, clocks.member);
   return {
+    getDirectly: members.length === 1 ? (header, get) => gets.get(header, get) : undefined,
     ...{ transport, clocks, addresses: members.map(({ address }) => address), nodes: members.map(nodeOf) },
     backup: () => Promise.reject(new EmbeddedError('BACKUP_FAILED', `backup ${inMemory}`)),
     serve: () => Promise.reject(new EmbeddedError('SERVE_FAILED', `serve ${inMemory}`)),

@@ -5,12 +5,12 @@ import { decodeFrame, encodeFrame } from '@kv/wire';
 import { defer } from './time.ts';
 
 /** One run of a member, from its start to its stop. */
-interface Endpoint {
+export interface Endpoint {
   readonly member: ClusterNode;
   readonly address: string;
   /** The endpoints that it has exchanged hellos with. */
   readonly greeted: WeakSet<Endpoint>;
-  /** Each function ends one link of the client. */
+  /** Each function ends one link of the client, or one get that needs no link. */
   readonly links: Set<(reason: string) => void>;
 }
 
@@ -21,6 +21,16 @@ export class Network implements ClientTransport {
   readonly #ids = new Map<string, string>();
   /** The reason why a member has stopped, by id. */
   readonly #reasons = new Map<string, string>();
+  #undeliveredRequests = 0;
+
+  /** True while a frame of a client is on its way to a member. */
+  get hasUndeliveredRequests(): boolean {
+    return this.#undeliveredRequests > 0;
+  }
+
+  get firstEndpoint(): Endpoint | undefined {
+    return this.#endpoints.values().next().value;
+  }
 
   get members(): readonly ClusterNode[] {
     return Array.from(this.#endpoints.values(), ({ member }) => member);
@@ -61,7 +71,6 @@ export class Network implements ClientTransport {
     const endpoint = this.#endpoints.get(id);
     let isOpen = true;
     let isClosed = false;
-    const whileOpen = (run: () => void): void => defer(() => void (isOpen && run()));
     const cut = (): void => {
       isOpen = false;
       endpoint?.links.delete(lose);
@@ -92,8 +101,15 @@ export class Network implements ClientTransport {
       handlers.received(encodeFrame(decodeFrame(hello).header, member.hello('node')));
     };
     endpoint.links.add(lose);
-    whileOpen(() => handlers.opened());
-    return { send: (frame) => whileOpen(() => receive(frame)), close };
+    defer(() => void (isOpen && handlers.opened()));
+    const send = (frame: Uint8Array): void => {
+      this.#undeliveredRequests += 1;
+      defer(() => {
+        this.#undeliveredRequests -= 1;
+        if (isOpen) receive(frame);
+      });
+    };
+    return { send, close };
   }
 
   #isRunning(endpoint: Endpoint | undefined): endpoint is Endpoint {
@@ -102,7 +118,7 @@ export class Network implements ClientTransport {
 }
 
 /** Under jsdom, the client has another `Uint8Array` than the member. */
-function inThisRealm(bytes: Uint8Array): Uint8Array {
+export function inThisRealm(bytes: Uint8Array): Uint8Array {
   return bytes instanceof Uint8Array ? bytes : new Uint8Array(bytes);
 }
 

@@ -63,7 +63,7 @@ function warn(code: string, message: string): void {
   warned.add(message);
 }
 
-function clientPorts({ clocks, transport, nodes }: Host): ClientPorts {
+function clientPorts({ clocks, transport, getDirectly, nodes }: Host): ClientPorts {
   return {
     clock: clocks.member,
     writeClock: clocks.client,
@@ -72,6 +72,7 @@ function clientPorts({ clocks, transport, nodes }: Host): ClientPorts {
     random: { next: () => Math.random(), bytes: (count) => randomBytes(count) },
     fitQuorum: nodes.length === 1 ? fitQuorum : undefined,
     transport,
+    getDirectly,
     warn,
   };
 }

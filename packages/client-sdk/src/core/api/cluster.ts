@@ -29,6 +29,7 @@ import { KeyspaceSeeker } from '../routing/keyspace-seeker.ts';
 import { LazyContact } from '../routing/lazy-contact.ts';
 import type { NodeShares } from '../routing/node-shares.ts';
 import type { Place } from '../routing/placement.ts';
+import { runDirectlyIfPossible } from '../routing/direct-get.ts';
 import { type RequestDriverDependencies, runRequest } from '../routing/request-driver.ts';
 import { RequestOutcome } from '../routing/request-outcome.ts';
 import type { QueuePorts } from '../routing/queue-wait.ts';
@@ -184,7 +185,10 @@ export class Cluster implements ClusterView {
     this.#callDependencies = {
       ...{ ports, clock: this.#clock, topology: () => this.topology, seeker: this.#seeker },
       updates: new KeyQueues(ordering),
-      run: ordering.run,
+      run: (request, call) =>
+        ports.getDirectly === undefined || this.#closed.signal.aborted
+          ? runRequest(this.#requests, request, call)
+          : runDirectlyIfPossible(this.#requests, request, call),
     };
     const { clock, timers, random } = ports;
     const transport: Transport = { open: (address, handlers) => ports.transport.open(address, handlers, target.tls) };

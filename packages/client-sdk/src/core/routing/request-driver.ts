@@ -53,7 +53,7 @@ const maxHeadStartMs = 100;
 const never = Number.POSITIVE_INFINITY;
 
 /** The margin by which the deadline sent to a node precedes the deadline of the call. */
-function headStartMs(remainingMs: number): number {
+export function headStartMs(remainingMs: number): number {
   return Math.min(maxHeadStartMs, remainingMs / 10);
 }
 

@@ -1,6 +1,6 @@
 /** The platform of a client. `@kv/client-sdk` implements it for Node and for the web; tests and the simulator bring their own. */
 import type { RequestedQuorum } from '@kv/quorum';
-import type { FramePool } from '@kv/wire';
+import type { FrameHeader, FramePool, Get, Message } from '@kv/wire';
 import type { TlsOptions } from './tls-options.ts';
 
 export interface Clock {
@@ -93,6 +93,16 @@ export interface ClientPorts {
   readonly warn?: ((code: string, message: string) => void) | undefined;
   /** Replaces the quorum that a call asks for, in an eventual keyspace. Default: the quorum is unchanged. */
   readonly fitQuorum?: ((asked: RequestedQuorum) => RequestedQuorum) | undefined;
+  /**
+   * Passes a get to the only node of a store in this process. The node must not change the answer's bytes later. If the result is undefined, at
+   * once or later, the get goes over a link. Default: every get does.
+   */
+  readonly getDirectly?:
+    | ((
+        header: Pick<FrameHeader, 'keyspaceId' | 'epoch' | 'deadlineMs'>,
+        get: Get,
+      ) => Message | Promise<Message | undefined> | undefined)
+    | undefined;
   /** Milliseconds by which the nodes' time is ahead of a date that a test has faked. Entries' times are shifted by it. Default: 0. */
   readonly dateOffsetMs?: (() => number) | undefined;
   /** The clock for timestamps and times to live, if a test moves it while timeouts stay real. Default: `clock`. */
