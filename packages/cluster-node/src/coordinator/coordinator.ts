@@ -22,9 +22,10 @@ import type { Change, KeyspaceMode, SiblingWriteRequest } from '@kv/wire';
 import { type OrderedChanges, type OrderedChangesReply, type RestorePage, unpackQuorum } from '@kv/wire/internal';
 import { changeCounters, type RequestCounter, timeAnswer } from '../base/count-requests.ts';
 import { RequestError } from '../base/errors.ts';
+import { pendingIntentIn } from '../base/intents.ts';
 import { type KeyspaceKind, kindOf } from '../base/keyspace-kind.ts';
 import { maxTimeoutMs } from '../base/options.ts';
-import { tombstoneRecord, valueRecords, type WrittenValue } from '../base/record.ts';
+import { isDeletion, tombstoneRecord, valueRecords, type WrittenValue } from '../base/record.ts';
 import { refusal } from '../base/refusals.ts';
 import type {
   ChangeRequest,
@@ -104,6 +105,26 @@ export class Coordinator {
       done(isShared ? withOwnBytes(result) : result);
     };
     this.getStored(request, decode, refused);
+  }
+
+  /**
+   * Like `get`, for a key of a strong keyspace whose value has probably expired. It begins with the round that deletes such a value, and so
+   * saves the read before it.
+   */
+  getExpired(request: GetRequest, done: (result: GetResult) => void, refused: Refused): void {
+    const planAgain = (id?: number): RequestPlan => this.#plan(request, 'r', 'strong', id);
+    const context = this.#requestContext(request, planAgain, refused, this.#strongGets.reader.nowMs());
+    this.#dependencies.strong.confirm(context, (failure, receipt, value) => {
+      const isGone = value === undefined || (isDeletion(value.meta) && pendingIntentIn(value) === undefined);
+      if (failure === undefined && isGone) return done({ outcome: 'absent', receipt });
+      const timeoutMs = Math.max(1, context.deadline - this.#dependencies.clock.monotonicMs());
+      try {
+        this.get({ ...request, timeoutMs }, done, refused);
+      } catch (error) {
+        if (!(error instanceof RequestError)) throw error;
+        refused(error);
+      }
+    });
   }
 
   /** Like `get`, but returns the record as replicas store it, which the caller must not change. Not for keyspaces with siblings. */

@@ -10,7 +10,7 @@ import type { MergedEntry } from './merge-answers.ts';
 const maxAhead = 64;
 
 export class KeyReads {
-  readonly #read: (key: Uint8Array) => Promise<GetResult>;
+  readonly #read: (entry: MergedEntry) => Promise<GetResult>;
   readonly #hasExpired: (entry: MergedEntry) => boolean;
   /** The stretches that the page will take, each with the index of its first entry that was not examined. */
   readonly #expected = new Map<readonly MergedEntry[], number>();
@@ -18,7 +18,7 @@ export class KeyReads {
   #running = 0;
   #state: 'none-expired' | 'reading-ahead' | 'stopped' = 'none-expired';
 
-  constructor(read: (key: Uint8Array) => Promise<GetResult>, hasExpired: (entry: MergedEntry) => boolean) {
+  constructor(read: (entry: MergedEntry) => Promise<GetResult>, hasExpired: (entry: MergedEntry) => boolean) {
     this.#read = read;
     this.#hasExpired = hasExpired;
   }
@@ -62,7 +62,7 @@ export class KeyReads {
   }
 
   #begin(entry: MergedEntry): Promise<GetResult> {
-    const result = this.#read(entry.key);
+    const result = this.#read(entry);
     this.#begun.set(entry, result);
     this.#running += 1;
     // After a failure, the page ends at that key at the latest.

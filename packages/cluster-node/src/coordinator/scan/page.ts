@@ -52,7 +52,7 @@ export class Page {
   partition: number;
   after: Uint8Array | undefined;
   readonly reads: KeyReads = new KeyReads(
-    (key) => this.#read(key),
+    (entry) => this.#read(entry),
     (entry) => isExpiredRegister(entry, this.request),
   );
   readonly #parts: PageParts;
@@ -120,15 +120,16 @@ export class Page {
   }
 
   /** Reads one key with an ordinary strict get. */
-  async #read(key: Uint8Array): Promise<GetResult> {
+  async #read(entry: MergedEntry): Promise<GetResult> {
     const { coordinator, clock, topology } = this.#parts;
     const { keyspace, quorum, deadline, origin, codecs } = this.request;
     const timeoutMs = Math.max(1, deadline - clock.monotonicMs());
     // The keyspace may have been renamed, and another one may have the old name.
     const { name } = knownKeyspace(topology(), keyspace.id);
     const counted = { r: quorum.number, level: quorum.level, sloppy: false };
-    const request = { keyspace: name, key, timeoutMs, codecs, ...origin, ...counted };
-    return await new Promise((done, refused) => coordinator.get(request, done, refused));
+    const request = { keyspace: name, key: entry.key, timeoutMs, codecs, ...origin, ...counted };
+    const get = isExpiredRegister(entry, this.request) ? 'getExpired' : 'get';
+    return await new Promise((done, refused) => coordinator[get](request, done, refused));
   }
 
   /**

@@ -109,9 +109,14 @@ describe('a scan of a strong keyspace', () => {
     await Promise.all(expired.map((key) => cluster.change(a, key, 'value', { to })));
     for (const key of keys) await cluster.change(a, key, 'value');
     await cluster.elapse(6000);
-    const get = Coordinator.prototype.get;
+    const get = Reflect.get(Coordinator.prototype, 'getExpired');
     let [running, most, gets] = [0, 0, 0];
-    vi.spyOn(Coordinator.prototype, 'get').mockImplementation(function (this: Coordinator, request, done, refused) {
+    vi.spyOn(Coordinator.prototype, 'getExpired').mockImplementation(function (
+      this: Coordinator,
+      request,
+      done,
+      refused,
+    ) {
       [most, gets] = [Math.max(most, (running += 1)), gets + 1];
       get.call(this, request, (result) => ((running -= 1), done(result)), refused);
     });
