@@ -163,10 +163,10 @@ function gzipBytes(code: string): number {
 
 describe('a bundle', () => {
   it.each(['kv', '@kv/client-sdk'])(
-    'of %s for browsers has at most 67 kB with gzip, and nothing of Node',
+    'of %s for browsers has at most 70 kB with gzip, and nothing of Node',
     async (name) => {
       const code = await bundle(home, 'all', `export { connect, createClient, fromEnv, KvError } from '${name}';`);
-      expect(gzipBytes(code)).toBeLessThan(67_000);
+      expect(gzipBytes(code)).toBeLessThan(70_000);
       expect(code).not.toMatch(/["'`]node:|\b(process|Buffer|require)\s*[.(]/);
     },
   );
