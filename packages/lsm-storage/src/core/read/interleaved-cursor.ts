@@ -1,6 +1,8 @@
 /**
  * Merges several key ranges of a version, and orders their keys while ignoring a prefix of fixed length (the head). So a store whose
  * keys begin with a shard number can be read in the order of the remaining bytes. It behaves like a {@link MergeCursor}.
+ *
+ * A short scan takes no key from most ranges. So a range gets its own cursor only once its nearest key is the next of all.
  */
 
 import { compareBytes } from '../base/bytes.ts';
@@ -9,11 +11,12 @@ import type { CursorStart, FoundEntry } from '../entries/versioned-entry.ts';
 import type { DiskReader } from '../io/read-queue.ts';
 import type { StoreVersion } from '../store/store-version.ts';
 import { MergeCursor } from './merge-cursor.ts';
-import { isRunBeyond, type ScanBounds } from './scan-range.ts';
+import { type BoundedRange, NearestKeys } from './nearest-keys.ts';
+import { isRunBeyond } from './scan-range.ts';
 
 export interface Interleaving {
   /** The ranges to merge. They must not overlap, and all keys of one range must have the same head. Do not change them later. */
-  readonly ranges: readonly { readonly gte: Uint8Array; readonly lt: Uint8Array }[];
+  readonly ranges: readonly BoundedRange[];
   /** The length of the head of each key, which the order ignores. */
   readonly headBytes: number;
 }
@@ -21,35 +24,58 @@ export interface Interleaving {
 /** The number of ranges that load blocks at the same time. More would only fill the read queue, and make it drop other reads. */
 const LOADS_AT_ONCE = 32;
 
-interface Lane extends Pick<ScanBounds, 'isBeyond'> {
-  readonly cursor: MergeCursor;
+interface Lane {
+  readonly range: BoundedRange;
+  cursor: MergeCursor | undefined;
+  /** The key of `entry`. Before the cursor is opened, it is a key that no entry of the range precedes. */
+  key: Uint8Array;
   /** The next entry of the range. It stays valid, because the range's cursor does not advance until this entry has been returned. */
   entry: FoundEntry | undefined;
 }
 
-export class InterleavedCursor {
-  readonly #headBytes: number;
-  readonly #direction: 1 | -1;
-  /** The lanes (one for each range) whose next entry is known. The last lane has the next key to return. */
-  readonly #ready: Lane[] = [];
-  /** The lanes that must advance first: all lanes at the start, and later the lane whose entry was returned last. */
-  readonly #pending: Lane[];
+type OpenLane = Lane & { cursor: MergeCursor };
 
-  constructor(version: StoreVersion, upTo: number, { ranges, headBytes }: Interleaving, reverse: boolean) {
+export class InterleavedCursor {
+  readonly #version: StoreVersion;
+  readonly #upTo: number;
+  readonly #headBytes: number;
+  readonly #reverse: boolean;
+  /** The lanes (one for each range) whose `key` is known. The last lane has the next key. */
+  readonly #ready: Lane[] = [];
+  /** The lanes that must advance first: those that were just opened, and the lane whose entry was returned last. */
+  readonly #pending: OpenLane[] = [];
+
+  constructor(
+    version: StoreVersion,
+    upTo: number,
+    { ranges, headBytes }: Interleaving,
+    reverse: boolean,
+    reader: DiskReader,
+  ) {
+    this.#version = version;
+    this.#upTo = upTo;
     this.#headBytes = headBytes;
-    this.#direction = reverse ? -1 : 1;
-    this.#pending = ranges.map(({ gte, lt }) => {
-      const isBeyond = (key: Uint8Array): boolean =>
-        reverse ? compareBytes(key, gte) < 0 : compareBytes(key, lt) >= 0;
-      // Cache the first block of each range: most ranges yield few entries, so these blocks are nearly all that this cursor reads.
-      const start: CursorStart = { key: reverse ? lt : gte, inclusive: !reverse, reverse, caches: true };
-      const cursor = new MergeCursor(version, start, upTo, (run) => isRunBeyond(run, isBeyond, reverse));
-      return { cursor, isBeyond, entry: undefined };
-    });
+    this.#reverse = reverse;
+    const nearest = new NearestKeys(version, reverse, reader);
+    for (const range of ranges) {
+      const key = nearest.in(range);
+      if (key === 'none') continue;
+      const lane = { range, cursor: undefined, key: key === 'unknown' ? range.gte : key, entry: undefined };
+      if (key === 'unknown') this.#open(lane);
+      else this.#insert(lane);
+    }
   }
 
+  /** Also moves the lanes as far as they get without data. So it ends the validity of the last entry, as `next` does. */
   get needsData(): boolean {
-    return this.#pending.some(({ cursor }) => cursor.needsData);
+    for (;;) {
+      if (this.#pending.some(({ cursor }) => cursor.needsData)) return true;
+      for (let lane = this.#pending.pop(); lane !== undefined; lane = this.#pending.pop()) this.#advance(lane);
+      const nearest = this.#ready.at(-1);
+      if (nearest === undefined || nearest.cursor !== undefined) return false;
+      this.#ready.pop();
+      this.#open(nearest);
+    }
   }
 
   supplySync(): void {
@@ -63,23 +89,39 @@ export class InterleavedCursor {
     for (const outcome of outcomes) if (outcome.status === 'rejected') throw outcome.reason;
   }
 
+  /** Call it only after `needsData` was false. */
   next(): FoundEntry | undefined {
-    for (let lane = this.#pending.pop(); lane !== undefined; lane = this.#pending.pop()) {
-      lane.entry = lane.cursor.next();
-      if (lane.entry !== undefined && !lane.isBeyond(lane.entry.key)) this.#insert(lane, lane.entry.key);
-    }
     const nearest = this.#ready.pop();
-    if (nearest !== undefined) this.#pending.push(nearest);
+    if (nearest !== undefined) this.#pending.push(nearest as OpenLane);
     return nearest?.entry;
   }
 
-  #insert(lane: Lane, key: Uint8Array): void {
-    const ready = this.#ready;
+  #open(lane: Lane): void {
+    const [{ range }, reverse] = [lane, this.#reverse];
+    // Cache the first block of each range: most ranges yield few entries, so these blocks are nearly all that this cursor reads.
+    const start: CursorStart = { key: reverse ? range.lt : range.gte, inclusive: !reverse, reverse, caches: true };
+    const isBeyond = (key: Uint8Array): boolean => this.#isBeyond(range, key);
+    lane.cursor = new MergeCursor(this.#version, start, this.#upTo, (run) => isRunBeyond(run, isBeyond, reverse));
+    this.#pending.push(lane as OpenLane);
+  }
+
+  #advance(lane: OpenLane): void {
+    lane.entry = lane.cursor.next();
+    if (lane.entry === undefined || this.#isBeyond(lane.range, lane.entry.key)) return;
+    lane.key = lane.entry.key;
+    this.#insert(lane);
+  }
+
+  #isBeyond({ gte, lt }: BoundedRange, key: Uint8Array): boolean {
+    return this.#reverse ? compareBytes(key, gte) < 0 : compareBytes(key, lt) >= 0;
+  }
+
+  #insert(lane: Lane): void {
+    const [ready, direction] = [this.#ready, this.#reverse ? -1 : 1];
     let [low, high] = [0, ready.length];
     while (low < high) {
       const middle = (low + high) >>> 1;
-      const other = (ready[middle] as Lane).entry as FoundEntry;
-      if (compareFrom(this.#headBytes, other.key, key) * this.#direction > 0) low = middle + 1;
+      if (compareFrom(this.#headBytes, (ready[middle] as Lane).key, lane.key) * direction > 0) low = middle + 1;
       else high = middle;
     }
     ready.splice(low, 0, lane);

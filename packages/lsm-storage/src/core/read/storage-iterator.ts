@@ -300,8 +300,9 @@ export class StorageIterator implements IterableIterator<KeyedEntry>, AsyncItera
   }
 
   #cursorAt(start: CursorStart): MergeCursor | InterleavedCursor {
-    const { version, upTo } = this.#source;
-    if (this.#interleave !== undefined) return new InterleavedCursor(version, upTo, this.#interleave, start.reverse);
+    const { version, upTo, reader } = this.#source;
+    if (this.#interleave !== undefined)
+      return new InterleavedCursor(version, upTo, this.#interleave, start.reverse, reader);
     const from = this.#lends ? { ...start, lends: true } : start;
     return new MergeCursor(version, from, upTo, (run) => isRunBeyond(run, this.#isBeyond, start.reverse));
   }

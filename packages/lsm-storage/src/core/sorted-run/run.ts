@@ -52,8 +52,12 @@ export class Run {
 
   /** See {@link SortedRun.find}. */
   find(key: Uint8Array, hash: number, from: ReadFrom): MaybePromise<FoundEntry | undefined> {
-    const index = this.files.length === 1 ? 0 : this.#indexFor(key);
-    return (this.files[index] as SortedRun).find(key, hash, from);
+    return this.fileFor(key).find(key, hash, from);
+  }
+
+  /** Returns the only file that may contain the key. */
+  fileFor(key: Uint8Array): SortedRun {
+    return this.files[this.files.length === 1 ? 0 : this.#indexFor(key)] as SortedRun;
   }
 
   /** True if a range tombstone of this run deletes older entries of this key. */
