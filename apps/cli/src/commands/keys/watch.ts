@@ -37,7 +37,7 @@ export async function run({ options, args: [key], json }: Invocation<Options>): 
   const feed = { segment: readSegment(options), start, values: !options['no-values'] };
   const watched = readKey(key ?? prefix ?? '', options);
   let left = options.limit === undefined ? Number.POSITIVE_INFINITY : readWholeNumber('limit', options.limit, 1);
-  let isListing = cursor === undefined;
+  let isListing = !cursor;
   // Print newer cursors. While only other keys change, the cursor of the last change would become too old and cause a reset.
   const onCursor = async (newer: string): Promise<void> => {
     if (json && !isListing) await writeOut(`${JSON.stringify({ type: 'cursor', cursor: newer })}\n`);

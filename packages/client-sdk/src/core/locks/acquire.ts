@@ -8,7 +8,7 @@ import { invalidTtl } from '../values/expiry.ts';
 import { type Key, ownKey } from '../values/key.ts';
 import { checkOptions, optionNames, wrongNumber } from '../values/option-names.ts';
 import { checkTimeout } from '../values/options.ts';
-import { type TemporalDuration, ttlMsOf } from '../values/temporal.ts';
+import { millisecondsOf, type TemporalDuration } from '../values/temporal.ts';
 import { HeldLock, type Lock } from './held-lock.ts';
 import { type LockDependencies, LockKey, type LockStore } from './lock-key.ts';
 
@@ -129,7 +129,8 @@ function checkLockOptions(options: LockOptions): { ttlMs: number; timeoutMs: num
   checkOptions(options, optionNames.lock);
   const { ttlMs: ttl = defaultTtlMs, timeoutMs: timeout, holder = '' } = options;
   const timeoutMs = timeout === undefined ? undefined : checkTimeout(timeout);
-  const ttlMs = ttlMsOf(ttl, invalidTtl);
+  const exactMs = millisecondsOf('the ttlMs of a lock', ttl, invalidTtl);
+  const ttlMs = typeof exactMs === 'number' ? Math.ceil(exactMs) : exactMs;
   if (typeof holder !== 'string') throw new KvError('INVALID_OPTION', `holder must be text, got ${typeof holder}`);
   if (!(Number.isInteger(ttlMs) && ttlMs >= minTtlMs && ttlMs <= maxTtlMs)) {
     throw wrongNumber(`the ttlMs of a lock must be a number from ${minTtlMs} to ${maxTtlMs}`, ttlMs, 'INVALID_TTL');
