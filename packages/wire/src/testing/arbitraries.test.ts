@@ -7,7 +7,6 @@ import {
   type ChangeMemory,
   type Elastic,
   encodeRegisterValue,
-  type FrameHeader,
   type KeyspaceSettings,
   type Message,
   type MoveStep,
@@ -599,11 +598,3 @@ export const messages: ArbitrariesOf<MessageType> = {
 };
 
 export const message: Arbitrary<Message> = fc.oneof(...(Object.values(messages) as Arbitrary<Message>[]));
-
-export const header: Arbitrary<FrameHeader> = record({
-  operationId: u32,
-  epoch: safe,
-  keyspaceId: u32,
-  deadlineMs: u32,
-  stamp: record({ ms: u48, counter: u16 }),
-});

@@ -2,7 +2,7 @@
 import type { Receipt, ReplicaAnswer, Stamp, Version } from '@kv/quorum';
 import * as fc from 'fast-check';
 import type { Arbitrary } from 'fast-check';
-import type { RecordMeta } from '../index.ts';
+import type { FrameHeader, RecordMeta } from '../index.ts';
 
 export const safe = fc.oneof(fc.maxSafeNat(), fc.nat({ max: 1000 }), fc.constant(Number.MAX_SAFE_INTEGER));
 export const u8 = fc.nat({ max: 0xff });
@@ -22,6 +22,14 @@ export const version: Arbitrary<Version> = record({
 });
 
 export const stamp: Arbitrary<Stamp> = record({ ms: u48, counter: u16 });
+
+export const header: Arbitrary<FrameHeader> = record({
+  operationId: u32,
+  epoch: safe,
+  keyspaceId: u32,
+  deadlineMs: u32,
+  stamp,
+});
 
 export const key: Arbitrary<Uint8Array> = bytes(1, 40, 4096);
 export const life = record({ generation: safe, writeMark: safe });
