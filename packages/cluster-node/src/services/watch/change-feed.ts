@@ -420,10 +420,14 @@ export class ChangeFeed implements Watcher {
     if (!isSelected(key, this.#selection)) return true;
     const name = nameOfBytes(key);
     // An expiry needs no write from the other data centre.
-    if (this.#isRemote(signal.from) && signal.isExpiry !== true) return this.#remote.add(name, key, signal);
+    const mayAwait = this.#centre !== undefined && signal.isExpiry !== true;
+    if (mayAwait && this.#isRemote(signal.from)) return this.#remote.add(name, key, signal);
     const tracked = this.#reader.track(name, key);
-    if (tracked !== undefined) this.#reader.signal(tracked, signal);
-    return tracked !== undefined;
+    if (tracked === undefined) return false;
+    // The data centre of a former member is unknown. So its key is read at once, but that read proves no removal.
+    const mayBeRemote = mayAwait && this.#parts.topology().member(signal.from) === undefined;
+    this.#reader.signal(tracked, mayBeRemote ? { ...signal, hasRemoteValue: true } : signal);
+    return !mayBeRemote || this.#remote.add(name, key, signal);
   }
 }
 

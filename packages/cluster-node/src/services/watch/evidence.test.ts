@@ -4,7 +4,7 @@ import { decodeFrame, type Message } from '@kv/wire';
 import { afterEach, describe, expect, it } from 'vitest';
 import type { TestMember } from '../../testing/test-member.ts';
 import { TestMirror } from '../../testing/test-mirror.ts';
-import { a, b, c, cluster, keys, mirrorAt, remove, start } from '../../testing/watched-cluster.ts';
+import { a, allWith, b, c, cluster, keys, mirrorAt, remove, start } from '../../testing/watched-cluster.ts';
 
 const changesKeptMs = 3_600_000;
 afterEach(() => cluster.close());
@@ -93,4 +93,24 @@ it('a purged deletion arrives although only a former owner has logged it', async
   await cluster.elapseUntil(() => b.node!.topology.member(c.id) === undefined);
   await mirror.poll(b, 2000);
   expect(mirror.seen).toEqual([`${key}=1`, 'synced', `${key}=`]);
+});
+
+it('a write in another data centre is no deletion after the node that logged it has left', async () => {
+  const local = { readLevel: 'local-quorum', writeLevel: 'local-quorum' } as const;
+  const dataCentres = ['paris', 'paris', 'berlin', 'berlin'];
+  await start({ members: 4, dataCentres, defaultKeyspace: { replicas: { paris: 2, berlin: 1 }, ...local } });
+  const mirror = await mirrorAt(a);
+  for (const member of [a, b]) {
+    member.intercept = (frame, from) => {
+      if (!Buffer.from(frame).includes('value')) member.node?.receive(from, frame);
+    };
+  }
+  for (const key of keys) await cluster.put(c, key, 'value');
+  await cluster.changeMembers(a, { kind: 'leave', name: 'node-4' });
+  await cluster.elapseUntil(() => b.node!.topology.state.members.length === 3);
+  for (let poll = 0; poll < 4; poll += 1) await mirror.poll(b);
+  expect(mirror.seen).toEqual(['synced']);
+  for (const member of [a, b]) member.intercept = undefined;
+  while (mirror.seen.length <= keys.length) await mirror.poll(b);
+  expect(mirror.seen.slice(1).sort()).toEqual(allWith('value'));
 });

@@ -75,7 +75,7 @@ export class SharedReads implements Reads<GotState> {
 
   /**
    * Reads a key from a majority of all owners, including `askFirst`, so that read repair updates the other owners.
-   * Resolves to undefined on failure.
+   * If `askFirst` is no owner and they have no record, it reads from all owners. Resolves to undefined on failure.
    */
   async repairFrom(askFirst: string | undefined, keyspaceId: number, key: Uint8Array): Promise<GotState | undefined> {
     const id = `${askFirst}/${keyspaceId}/${nameOfBytes(key)}`;
@@ -90,11 +90,14 @@ export class SharedReads implements Reads<GotState> {
   async #repair(askFirst: string | undefined, keyspaceId: number, key: Uint8Array): Promise<GotState | undefined> {
     try {
       const { name: keyspace } = knownKeyspace(this.#parts.topology(), keyspaceId);
-      const state = await this.#state({ keyspace, key, level: 'quorum', sloppy: false, askFirst });
+      const request = { keyspace, key, sloppy: false, askFirst };
+      const state = await this.#state({ ...request, level: 'quorum' });
       if (askFirst === undefined || state?.values.length !== 0) return state;
       // The key may seem to have no value only because that owner's answer is missing.
       const wasAsked = state.receipt.replicas.some(({ replica }) => replica === askFirst);
-      return wasAsked && !ownersHeardIn(state).includes(askFirst) ? undefined : state;
+      if (wasAsked) return ownersHeardIn(state).includes(askFirst) ? state : undefined;
+      // That node no longer owns the key, so its record may be at any owner.
+      return state.version === undefined ? await this.#state({ ...request, level: 'all' }) : state;
     } catch (error) {
       if (error instanceof RequestError) return undefined;
       throw error;

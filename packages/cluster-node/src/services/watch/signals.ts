@@ -13,7 +13,7 @@ export interface Signal {
   readonly after?: number | undefined;
   /** The owners that have answered a read since the signal, and lacked its version. */
   readonly lackedBy?: readonly string[] | undefined;
-  /** True if a read in another data centre has found a value since the signal. */
+  /** True if a read in another data centre has found a value since the signal, or may still find one. */
   readonly hasRemoteValue?: boolean | undefined;
 }
 
