@@ -1,6 +1,6 @@
 import { type KvClient, KvError, type ScanBounds } from '@kv/client-sdk';
 import { openKv } from '@kv/embedded';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { z } from 'zod';
 import { realPorts } from '../base/ports.ts';
 import { type Database, type JobContext, openDatabase, queue } from '../index.ts';
@@ -190,8 +190,12 @@ describe('a worker', () => {
     const unreliable = hooked(store.kv, (_, run) =>
       isCut ? Promise.reject(new KvError('UNREACHABLE', 'cut off')) : run(),
     );
+    const setTimer = vi.fn(time.ports.timers.set);
+    // A get can see a renewed lease before the worker has its answer. Time may pass only once the worker has planned the next renewal.
+    const whenPlanned = (count: number) =>
+      until(() => setTimer.mock.calls.filter(([delayMs]) => delayMs === 10_000).length === count);
     const [first, second] = [
-      await store.open({ mail }, { ports: time.ports }, unreliable),
+      await store.open({ mail }, { ports: { ...time.ports, timers: { set: setTimer } } }, unreliable),
       await store.open({ mail }, { ports: time.ports }),
     ];
     await first.mail.enqueue('long');
@@ -204,7 +208,8 @@ describe('a worker', () => {
       ((await store.raw.get(key)) as { leasedUntil: number }).leasedUntil - time.ports.clock.wallMs();
     for (let renewals = 0; renewals < 5; renewals += 1) {
       await time.pass(10_000);
-      await until(async () => (await leaseLeftMs()) === 30_000);
+      await whenPlanned(renewals + 2);
+      expect(await leaseLeftMs()).toBe(30_000);
     }
     expect(runs.map(({ signal }) => signal.aborted)).toEqual([false]);
     isCut = true;
