@@ -48,6 +48,7 @@ const bugsOfCi = [
   'remembers-departed',
   'restamps-retries',
   'serves-earlier-names',
+  'trusts-late-reading',
   'waits-for-slow-replica',
   'watch-reads-one-owner',
   'watchers-read-apart',

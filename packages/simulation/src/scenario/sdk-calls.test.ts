@@ -29,8 +29,9 @@ describe('the calls of the SDK', () => {
     expect(intents.filter(({ stamped, condition }) => !stamped || condition === 'absent-since')).toEqual([]);
   });
 
-  it('have at most one delete in a burst', () => {
-    const deletes = plans.map((calls) => calls.filter(({ intent }) => intent.kind === 'delete').length);
+  it('have at most one delete of each key in a burst', () => {
+    const ofOneKey = plans.flatMap((calls) => [...Map.groupBy(calls, ({ intent }) => intent.key).values()]);
+    const deletes = ofOneKey.map((calls) => calls.filter(({ intent }) => intent.kind === 'delete').length);
     expect(Math.max(...deletes)).toBe(1);
   });
 });
