@@ -11,7 +11,7 @@ import { RequestError } from '../../base/errors.ts';
 import { isWritten } from '../../base/record.ts';
 import { memberWaitMs, type Watcher } from '../../cluster/calls/long-polls.ts';
 import { keeperOf } from '../../cluster/topology/journal-keepers.ts';
-import { gap, isSelected, type KeySelection } from '../../replica/watch/journal.ts';
+import { gap, isSelected, type KeySelection, positionsPerMs } from '../../replica/watch/journal.ts';
 import { askAgainMs, askJournal, askMember, type AskMemberParts } from './ask-member.ts';
 import type { JournalPlace, Reported } from './brief-places.ts';
 import { cursorOf, type FeedCursorParts, sharesPosition } from './feed-cursor.ts';
@@ -19,7 +19,7 @@ import { afterAll, type FeedSources, isFinished, type Source } from './feed-sour
 import type { FoundState } from './found-state.ts';
 import type { LostJournals } from './lost-journals.ts';
 import type { QuietFeeds, QuietWait } from './quiet-feeds.ts';
-import { RemoteEntries, type RemoteEntriesParts } from './remote-entries.ts';
+import { arrivalMs, RemoteEntries, type RemoteEntriesParts } from './remote-entries.ts';
 import { readAgain, type Signal } from './signals.ts';
 import { StateReader, type WatchContext } from './state-reader.ts';
 import { watchedCentre } from './watch-level.ts';
@@ -80,6 +80,8 @@ export class ChangeFeed implements Watcher {
   /** The polls by member. */
   readonly #polls = new Map<string, JournalPoll>();
   readonly #reported: Reported;
+  /** A remote entry before this position may name a write whose local entries lie before the feed's first cursor. */
+  readonly #earlyBefore: number;
   /** Set while the first reply is held back. `began` is in monotonic milliseconds. */
   #firstRound: { readonly unheard: Set<string>; readonly began: number } | undefined;
   #cursor: ChangesCursor;
@@ -115,6 +117,8 @@ export class ChangeFeed implements Watcher {
     if (unheard.size > 0) this.#reader.pause();
     this.#remote = new RemoteEntries(parts, context, this.#reader);
     this.#centre = watchedCentre(parts.topology(), context.keyspaceId, parts.self);
+    const local = [...sources.all].filter(([member, source]) => !this.#isRemote(member) && !isFinished(source));
+    this.#earlyBefore = Math.max(0, ...local.map(([, { fetched }]) => fetched.position)) + arrivalMs * positionsPerMs;
     this.#reader.onRead = (tracked) => {
       this.#remote.answered(tracked);
       if (this.#reader.open.size === maxOpenKeys / 2) this.#fetchAll();
@@ -421,11 +425,14 @@ export class ChangeFeed implements Watcher {
     const name = nameOfBytes(key);
     // An expiry needs no write from the other data centre.
     const mayAwait = this.#centre !== undefined && signal.isExpiry !== true;
-    if (mayAwait && this.#isRemote(signal.from)) return this.#remote.add(name, key, signal);
+    const isRemote = mayAwait && this.#isRemote(signal.from);
+    // An early entry must not wait for a local one, which may never come: a client that soon stops would not get past it.
+    const isEarly = signal.isExact && (signal.after ?? 0) < this.#earlyBefore;
+    if (isRemote && !isEarly) return this.#remote.add(name, key, signal);
     const tracked = this.#reader.track(name, key);
     if (tracked === undefined) return false;
-    // The data centre of a former member is unknown. So its key is read at once, but that read proves no removal.
-    const mayBeRemote = mayAwait && this.#parts.topology().member(signal.from) === undefined;
+    // A former member may have been remote too. The key of a remote entry is read at once here, but that read proves no removal.
+    const mayBeRemote = isRemote || (mayAwait && this.#parts.topology().member(signal.from) === undefined);
     this.#reader.signal(tracked, mayBeRemote ? { ...signal, hasRemoteValue: true } : signal);
     return !mayBeRemote || this.#remote.add(name, key, signal);
   }

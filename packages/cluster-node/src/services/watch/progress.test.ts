@@ -80,3 +80,23 @@ it('gets past the last key of a listing with one change in each run', async () =
   }
   expect(seen).toEqual([['{tag}/1=1'], ['{tag}/2=1'], ['synced']]);
 });
+
+it('gets each change at most about twice at a local level, although the other data centre has logged it too', async () => {
+  const local = { readLevel: 'local-quorum', writeLevel: 'quorum' } as const;
+  const dataCentres = ['paris', 'paris', 'berlin', 'berlin'];
+  await start({ members: 4, dataCentres, defaultKeyspace: { replicas: { paris: 2, berlin: 2 }, ...local } });
+  let { cursor } = await new TestMirror(cluster).catchUp(a);
+  await writeAll('default', 1);
+  await cluster.elapse(1000);
+  const taken: string[] = [];
+  for (let isDone = false; !isDone && taken.length <= 4 * count;) {
+    const job = Object.assign(new TestMirror(cluster), { cursor });
+    while (!isDone && job.seen.length < perRun) {
+      isDone = (await job.poll(a, 2000)).states.length === 0;
+      if (job.seen.length <= perRun) ({ cursor } = job);
+    }
+    taken.push(...job.seen.slice(0, perRun));
+  }
+  expect(new Set(taken).size).toBe(count);
+  expect(taken.length).toBeLessThanOrEqual(2 * count);
+});

@@ -31,7 +31,7 @@ interface AwaitedKey {
 }
 
 /** A write reaches another data centre sooner than this, unless the link has failed. */
-const pauseMs = 1000;
+export const arrivalMs = 1000;
 const maxChecks = 64;
 /** Entries may wait for a whole outage, so they leave this much memory for the local changes. */
 const spareBytes = 64 * 1024;
@@ -72,7 +72,7 @@ export class RemoteEntries {
       const { memory } = this.#context;
       if (!memory.keep(bytesOf(key) + spareBytes)) return false;
       memory.give(spareBytes);
-      const dueAt = this.#parts.clock.monotonicMs() + pauseMs;
+      const dueAt = this.#parts.clock.monotonicMs() + arrivalMs;
       this.#keys.set(name, { name, key: copyBytes(key), signals: [signal], checking: undefined, step: 'read', dueAt });
     }
     return true;
@@ -117,7 +117,7 @@ export class RemoteEntries {
     const { clock, repairs, stateOf, topology } = this.#parts;
     const { name, key, signals, step } = awaited;
     const senders = signals.filter(({ from }) => stateOf(from) === 'alive' || topology().member(from) === undefined);
-    awaited.dueAt = clock.monotonicMs() + pauseMs;
+    awaited.dueAt = clock.monotonicMs() + arrivalMs;
     if (step === 'repair' && senders.length === 0) return;
     [awaited.checking, awaited.signals] = [signals, []];
     this.#checks += 1;
