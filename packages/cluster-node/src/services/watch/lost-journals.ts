@@ -41,6 +41,9 @@ interface Loss {
  */
 export const maxEpochStep = 2;
 
+/** A member remembers only this many removals. A cursor from before an earlier one gets a `reset`. */
+const maxLosses = 16;
+
 export class LostJournals {
   readonly #parts: LostJournalsParts;
   #followed: PlacedTopology;
@@ -100,7 +103,8 @@ export class LostJournals {
     this.#moving = membersInMoves(now);
     for (const member of this.#moving) this.#calms.delete(member);
     for (const member of this.#losses.keys()) {
-      if (now.state.elastic?.former.includes(member) !== true) this.#losses.delete(member);
+      const isFormer = now.state.elastic?.former.includes(member) === true;
+      if (!isFormer || this.#losses.size > maxLosses) this.#losses.delete(member);
     }
   }
 }
