@@ -1,4 +1,4 @@
-/** What `kv data-centre` and `kv rack` share: they change the cluster, and then the directory of `kv init`. */
+/** `kv data-centre` and `kv rack` both change the cluster, and then the directory of `kv init`. */
 import { join } from 'node:path';
 import type { StatusView } from '@kv/node/formats';
 import { defaultFolder, readCluster } from '../certificates/cluster-description.ts';

@@ -96,7 +96,7 @@ export class WriteClock {
     return byMonotonic > staleAfterMs || byWall - byMonotonic > maxGainMs ? Infinity : this.#node.lagMs;
   }
 
-  /** Returns the time since the last reading. It is infinite if there is none, or only a stale one. */
+  /** Returns the time since the last reading. The time is infinite if the reading is missing or stale. */
   ageMs(): number {
     const own = this.#ownClocks();
     return this.#node && this.lagMs(own) < Infinity ? own.monotonicMs - this.#node.monotonicMs : Infinity;

@@ -185,7 +185,7 @@ export class Matching {
       if (!isUnknown(item, index)) continue;
       const old = found[index];
       if (old === undefined) this.#noteUnknown(item, false);
-      // Of several items that look the same, the content cannot tell which one has stayed.
+      // If several items look the same, their content cannot tell which one has stayed.
       this.doubt ??= lost.find((each) =>
         old === undefined
           ? !hasOtherId(each[1], item) && !this.#leavesNoDoubt(each, item)

@@ -37,7 +37,7 @@ export interface Sender {
   readonly release: number | undefined;
 }
 
-/** What a part gets from its page, which has passed admission and the work queue as a whole. */
+/** A part inherits these fields from its page, which has passed admission and the work queue as a whole. */
 interface AdmittedPart {
   readonly share: BudgetShare;
   /** When the page arrived, in monotonic milliseconds. */
