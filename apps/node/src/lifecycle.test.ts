@@ -444,16 +444,16 @@ it('a node that has left drains, also if it gets SIGTERM meanwhile', { tags: 'th
   const address = `127.0.0.1:${four.ports[0]}`;
   using timers = vi.spyOn(globalThis, 'setTimeout');
   await askToLeave(address, 'node-4');
-  await vi.waitUntil(() => process.messages.at(-1)?.type === 'left');
+  // A node that learns of its departure from a refused hello may have writes to hand back, so it reports `left` only after the drain.
+  const [endDrain] = await vi.waitUntil(() => timers.mock.calls.find(([, ms]) => ms === 3_600_000));
   process.emit('SIGTERM');
   const ask = async (path: string) => (await send({ port: four.ports[3] ?? 0, path })).status;
   expect([await ask('/readyz'), await ask('/livez'), process.exits]).toEqual([503, 200, []]);
   await using kv = await connect(`kv://127.0.0.1:${four.ports[3]},${address}`);
   await kv.keyspace().set('key', 1);
-  // Ends the drain.
-  const [close] = timers.mock.calls.find(([, ms]) => ms === 3_600_000) ?? [];
-  close?.();
+  endDrain();
   expect(await process.ended()).toBe(0);
+  expect(process.messages.at(-1)).toEqual({ type: 'left' });
 });
 
 describe('a node that healing has removed', () => {
