@@ -50,9 +50,11 @@ export {
 export {
   accept,
   type Accepted,
+  acceptIfCurrent,
   type AcceptorReply,
   type AcceptorState,
   type AcceptorStep,
+  type Base,
   emptyAcceptor,
   prepare,
 } from './register/acceptor.ts';

@@ -3,7 +3,7 @@
  * of its state. It promises to refuse lower ballots, and accepts values. A value is chosen once a majority has accepted
  * it under one ballot.
  *
- * The returned state must be durable before the reply is sent, or a crash could break a promise. Only these two
+ * The returned state must be durable before the reply is sent, or a crash could break a promise. Only these
  * functions may change the state.
  */
 import { checkReply } from '../base/arguments.ts';
@@ -59,6 +59,30 @@ export function accept<Value>(state: AcceptorState<Value>, ballot: Ballot, value
   const reply: AcceptorReply<Value> = { type: 'accepted' };
   if (accepted !== undefined && compareBallots(accepted.ballot, ballot) === 0) return { state, reply };
   return { state: { promised: higherBallot(promised, ballot), accepted: { ballot, value } }, reply };
+}
+
+/** The proposer of a conditional accept has computed its value from the value with this ballot. */
+export interface Base {
+  /** Undefined if the proposer found no value. */
+  readonly ballot?: Ballot | undefined;
+}
+
+/**
+ * A conditional accept: `prepare` and `accept` in one step. The acceptor refuses if it has accepted a newer value than the base, because
+ * its reply to a prepare would have made the proposer build on that value.
+ */
+export function acceptIfCurrent<Value>(
+  state: AcceptorState<Value>,
+  ballot: Ballot,
+  value: Value,
+  base: Base,
+): AcceptorStep<Value> {
+  checkStep(state, ballot);
+  const last = state.accepted?.ballot;
+  const isRepeated = last !== undefined && compareBallots(last, ballot) === 0;
+  const hasNewer = last !== undefined && (base.ballot === undefined || compareBallots(last, base.ballot) > 0);
+  if (hasNewer && !isRepeated) return { state, reply: { type: 'outbid', promised: state.promised ?? last } };
+  return accept(state, ballot, value);
 }
 
 /** Rejects a state that is still unparsed JSON, because it would look empty and the acceptor would break its promises. */

@@ -2,13 +2,14 @@
  * One change or read of a CASPaxos register at its proposer (Rystsov 2018). It prepares at all voters, applies the
  * change to the newest value that a majority knows, and has a majority accept the result. An attempt that is outbid is
  * retried with a higher ballot after a random, growing pause, so that two proposers do not outbid each other for ever.
- * The proposer that changed the register last skips the prepare round: see {@link RegisterOptions.last}.
+ * The proposer that changed the register last skips the prepare round: see {@link RegisterOptions.last}. A proposer
+ * that is a voter too can skip it for any register: see {@link RegisterOptions.own}.
  *
  * It is a synchronous state machine. The driver sends its requests, passes the replies in, wakes it after a pause, and
  * expires it at the deadline. The `answer` effect is the last one.
  */
 import { checkAtLeast, checkReply, invalid } from '../base/arguments.ts';
-import type { Accepted, AcceptorReply } from './acceptor.ts';
+import type { Accepted, AcceptorReply, Base } from './acceptor.ts';
 import { type Ballot, ballotAbove, ballotAfter, compareBallots, higherBallot } from './ballot.ts';
 import type { Voters } from './voters.ts';
 
@@ -29,7 +30,8 @@ export interface Change<Value, Result> {
 
 export type RegisterRequest<Value> =
   | { readonly type: 'prepare'; readonly ballot: Ballot }
-  | { readonly type: 'accept'; readonly ballot: Ballot; readonly value: Value };
+  /** Only an operation with the option `own` sends a `base`. The voter must then use `acceptIfCurrent`. */
+  | { readonly type: 'accept'; readonly ballot: Ballot; readonly value: Value; readonly base?: Base };
 
 /**
  * - `done`: a majority holds the value from which the result follows.
@@ -73,6 +75,12 @@ export interface RegisterOptions<Value = unknown> {
    */
   readonly last?: Accepted<Value> | undefined;
   /**
+   * The voter in this process. The first attempt then prepares only there, and sends conditional accepts to the others. A voter that
+   * accepts has also promised, so it completes a majority of promises. If one refuses, the next attempt prepares at all voters. The
+   * option is ignored if `last` applies, or unless this voter forms a majority with each other voter.
+   */
+  readonly own?: string | undefined;
+  /**
    * Returns a further lower bound for each attempt's ballot, for example from a clock. An operation that was outbid
    * then retries above the operations that started meanwhile, which would otherwise outbid it again.
    */
@@ -106,6 +114,10 @@ export class RegisterOperation<Value, Result> {
   #outcome!: { readonly value: Value | undefined; readonly result: Result };
   /** True once any voter was asked to accept a new value. */
   #proposed = false;
+  /** The own voter, during an attempt that prepares only there. */
+  #own: string | undefined;
+  /** The conditional accept for the own voter, until another voter has accepted it. */
+  #withheld: RegisterEffect<Value, Result>[] = [];
 
   /**
    * `change` is called once in each attempt, and must depend only on the current value. An attempt that was outbid may
@@ -132,7 +144,7 @@ export class RegisterOperation<Value, Result> {
     if (this.#phase !== 'idle') return [];
     const { last } = this.#options;
     const next = last && ballotAfter(last.ballot);
-    if (next === undefined) return this.#prepare();
+    if (next === undefined) return this.#prepare(this.#usableOwn());
     this.#ballot = next;
     this.#newest = last;
     return this.#propose(next);
@@ -152,13 +164,15 @@ export class RegisterOperation<Value, Result> {
     const accepted = isPromise ? reply.accepted : undefined;
     const isNewer = accepted && higherBallot(this.#newest?.ballot, accepted.ballot) === accepted.ballot;
     if (isNewer === true) this.#newest = accepted;
-    if (!this.#voters.majorityOf((each) => this.#agreed.includes(each))) return [];
+    if (isPromise && this.#own !== undefined) return this.#propose(ballot);
+    if (!this.#voters.majorityOf((each) => this.#agreed.includes(each))) return this.#withheld.splice(0);
     return isPromise ? this.#propose(ballot) : this.#answer(ballot);
   }
 
   /** Records that a voter refused or was unreachable. The operation gives up if the remaining voters cannot form a majority. */
   fail(voter: string, ballot: Ballot): RegisterEffect<Value, Result>[] {
     if (!this.#waitsFor(voter, ballot) || this.#agreed.includes(voter)) return [];
+    if (this.#phase === 'preparing' && this.#own !== undefined) return this.#prepare();
     this.#lost.push(voter);
     if (this.#voters.majorityOf((each) => !this.#lost.includes(each))) return [];
     return this.#giveUp('too-few-voters');
@@ -180,13 +194,23 @@ export class RegisterOperation<Value, Result> {
     return compareBallots(ballot, this.#ballot) === 0;
   }
 
-  #prepare(): RegisterEffect<Value, Result>[] {
-    this.#attempt += 1;
+  #usableOwn(): string | undefined {
+    const { own } = this.#options;
+    const voters = this.#voters;
+    if (own === undefined || !voters.has(own) || voters.all.length === 1) return undefined;
+    const suffices = (other: string): boolean => voters.majorityOf((each) => each === own || each === other);
+    return voters.all.every((other) => other === own || suffices(other)) ? own : undefined;
+  }
+
+  /** @param own the only voter to ask. Such an attempt is not counted, so the next one follows without a pause */
+  #prepare(own?: string): RegisterEffect<Value, Result>[] {
+    this.#own = own;
+    if (own === undefined) this.#attempt += 1;
     const { proposer, above } = this.#options;
     const ballot = ballotAbove(higherBallot(this.#ballot, above?.()), proposer);
     this.#ballot = ballot;
     this.#newest = undefined;
-    return this.#ask('preparing', { type: 'prepare', ballot });
+    return this.#ask('preparing', { type: 'prepare', ballot }, own === undefined ? undefined : [own]);
   }
 
   #propose(ballot: Ballot): RegisterEffect<Value, Result>[] {
@@ -194,13 +218,23 @@ export class RegisterOperation<Value, Result> {
     const change = this.#change(current);
     checkReply(change, 'the result of change');
     const { next, result, leave = false } = change;
+    const own = this.#own;
+    // The own copy may be old, so no answer may rest on it alone.
+    if (own !== undefined && (leave || (next ?? current) === undefined)) return this.#prepare();
     if (leave) return this.#giveUp('outbid');
     this.#outcome = { value: next ?? current, result };
     // The register is empty at a majority, and there is nothing to propose. But if an earlier attempt proposed a value, another voter may
     // hold it and a later operation may complete it, so the outcome is unknown.
     if (this.#outcome.value === undefined) return this.#proposed ? this.#giveUp('outbid') : this.#answer(undefined);
     if (next !== undefined) this.#proposed = true;
-    return this.#ask('accepting', { type: 'accept', ballot, value: this.#outcome.value });
+    const { value } = this.#outcome;
+    if (own === undefined) return this.#ask('accepting', { type: 'accept', ballot, value });
+    const request = { type: 'accept', ballot, value, base: { ballot: this.#newest?.ballot } } as const;
+    const others = this.#voters.all.filter((voter) => voter !== own);
+    const effects = this.#ask('accepting', request, others);
+    // Until another voter has accepted the value, it may build on an old one. Under the new ballot it would hide the chosen value.
+    this.#withheld = [{ type: 'send', to: own, request }];
+    return effects;
   }
 
   /** Abandons the attempt at the first higher promise: it is now unlikely to succeed, and a new attempt costs less than waiting. */
@@ -213,11 +247,16 @@ export class RegisterOperation<Value, Result> {
     return [{ type: 'pause', milliseconds: random.next() * longest, attempt: this.#attempt }];
   }
 
-  #ask(phase: 'preparing' | 'accepting', request: RegisterRequest<Value>): RegisterEffect<Value, Result>[] {
+  #ask(
+    phase: 'preparing' | 'accepting',
+    request: RegisterRequest<Value>,
+    voters: readonly string[] = this.#voters.all,
+  ): RegisterEffect<Value, Result>[] {
     this.#phase = phase;
+    this.#withheld = [];
     this.#agreed = [];
     this.#lost = [];
-    return this.#voters.all.map((to) => ({ type: 'send', to, request }));
+    return voters.map((to) => ({ type: 'send', to, request }));
   }
 
   #answer(ballot: Ballot | undefined): RegisterEffect<Value, Result>[] {

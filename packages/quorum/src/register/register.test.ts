@@ -1,6 +1,7 @@
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { addOnce, type Observation, RegisterRun, type RegisterRunOptions } from '../testing/register-model.ts';
+import { accept } from './acceptor.ts';
 import { type Ballot, ballotAfter, compareBallots } from './ballot.ts';
 import { noOperations, recall } from './operation-memory.ts';
 import { RegisterOperation } from './register-operation.ts';
@@ -29,6 +30,8 @@ const voters = fc.constantFrom(
 
 /** The number of long-lived proposers, which skip the prepare round unless another proposer has intervened. */
 const steady = fc.constantFrom(0, 1, 2, 3);
+const troubles = fc.constantFrom(0, 0.05, 0.15, 0.3);
+const ownShares = fc.constantFrom(0, 0.5, 1);
 
 /**
  * Returns the violations of linearizability in a counter's history. No two additions may return the same count. An operation
@@ -67,8 +70,8 @@ describe('a register (CASPaxos)', () => {
   }, async () => {
     let done = 0;
     await fc.assert(
-      fc.property(fc.integer(), voters, fc.constantFrom(0, 0.05, 0.15, 0.3), steady, (seed, sets, trouble, steady) => {
-        const run = played(seed, { voters: sets, trouble, steady });
+      fc.property(fc.integer(), voters, troubles, steady, ownShares, (seed, sets, trouble, steady, ownShare) => {
+        const run = played(seed, { voters: sets, trouble, steady, ownShare });
         expect(faults(run.observations)).toEqual([]);
         const settled = run.settled();
         for (const { kind, id, outcome, count } of run.observations) {
@@ -81,7 +84,7 @@ describe('a register (CASPaxos)', () => {
         }
         expect(settled?.count ?? 0).toBe(settled?.memory.recent.length ?? 0);
       }),
-      { numRuns: 800 },
+      { numRuns: 1600 },
     );
     expect(done).toBeGreaterThan(800);
   });
@@ -97,6 +100,13 @@ describe('a register (CASPaxos)', () => {
       return faults(run.observations).length > 0 || (run.settled()?.count ?? 0) > additions;
     });
     expect(counts).toContain(true);
+  });
+
+  it('is linearizable with conditional accepts, but not if a voter ignores their base', () => {
+    const faultsWith = (options: Partial<RegisterRunOptions>) =>
+      Array.from({ length: 60 }, (_, seed) => faults(played(seed, { ownShare: 1, ...options }).observations)).flat();
+    expect(faultsWith({})).toEqual([]);
+    expect(faultsWith({ conditionalRule: accept })).not.toEqual([]);
   });
 
   it('completes every operation even if all proposers compete at once', () => {

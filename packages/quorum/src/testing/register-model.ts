@@ -5,6 +5,7 @@
 import {
   accept,
   type Accepted,
+  acceptIfCurrent,
   type AcceptorReply,
   type AcceptorState,
   emptyAcceptor,
@@ -48,6 +49,10 @@ export interface RegisterRunOptions {
    * a new proposer.
    */
   readonly steady?: number;
+  /** The share of operations whose proposer is one of the voters. Default 0. */
+  readonly ownShare?: number;
+  /** The rule for conditional accepts; default: `acceptIfCurrent`. */
+  readonly conditionalRule?: typeof acceptIfCurrent;
   /** The change that an operation makes to the counter; default: `addOnce`. */
   readonly change?: (id: Version) => (current: Counter | undefined) => Change<Counter, number>;
 }
@@ -149,8 +154,12 @@ export class RegisterRun {
     if (steady?.isBusy === true) return void steady.waiting.push(() => this.#drive(id, change, done));
     const last = steady?.last;
     if (steady !== undefined) Object.assign(steady, { isBusy: true, last: undefined });
-    const { voters, random } = this.#options;
-    const operation = new RegisterOperation(voters, change, { proposer: `${id.ms}`, random, last });
+    const { voters, random, ownShare = 0 } = this.#options;
+    const own = ownShare > 0 && this.#draw() < ownShare ? voters.all[id.ms % voters.all.length] : undefined;
+    // With ballots from a clock, few conditional accepts are outbid, so their base decides.
+    const clock = { counter: this.#step, proposer: '' };
+    const above = own === undefined ? undefined : () => clock;
+    const operation = new RegisterOperation(voters, change, { proposer: `${id.ms}`, random, last, own, above });
     const carryOut = (effects: RegisterEffect<Counter, number>[]): void => {
       for (const effect of effects) {
         if (effect.type === 'pause') this.#agenda.push(() => carryOut(operation.wake(effect.attempt)));
@@ -176,8 +185,13 @@ export class RegisterRun {
 
   #serve(voter: string, request: RegisterRequest<Counter>): AcceptorReply<Counter> {
     const state = this.#acceptors.get(voter) ?? emptyAcceptor;
+    const { conditionalRule = acceptIfCurrent } = this.#options;
     const step =
-      request.type === 'prepare' ? prepare(state, request.ballot) : accept(state, request.ballot, request.value);
+      request.type === 'prepare'
+        ? prepare(state, request.ballot)
+        : request.base === undefined
+          ? accept(state, request.ballot, request.value)
+          : conditionalRule(state, request.ballot, request.value, request.base);
     this.#acceptors.set(voter, step.state);
     return step.reply;
   }
