@@ -6,6 +6,7 @@ import type { Decide, StorageEngine } from '@kv/lsm-storage/core';
 import {
   HybridLogicalClock,
   ReadOperation,
+  RegisterOperation,
   RegisterRead,
   type ReplicaPlan,
   type Voters,
@@ -85,6 +86,9 @@ export class Strategies {
   /** True if anti-entropy must copy the first version over the second. Both are encoded as in hash trees. */
   readonly isNewer: typeof isNewerVersion = isNewerVersion;
   readonly acceptorStore: Factory<typeof AcceptorStore> = (...given) => new AcceptorStore(...given);
+  readonly registerOperation = <Value, Result>(
+    ...given: ConstructorParameters<typeof RegisterOperation<Value, Result>>
+  ): RegisterOperation<Value, Result> => new RegisterOperation(...given);
   readonly registerRead = <Value>(voters: Voters): RegisterRead<Value> =>
     new RegisterRead(voters, { majorityFirst: true });
   readonly changeOnce: typeof changeOnce = changeOnce;

@@ -105,6 +105,7 @@ async function open(
     watermarks,
     deletions,
     ceiling: new BallotCeiling({ engine, failures }),
+    losses: { covers: () => false },
     ownership: new RangeOwnership(engine, self, current),
     topology: current,
   });

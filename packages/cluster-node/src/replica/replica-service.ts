@@ -87,7 +87,7 @@ export function replicaService(parts: ReplicaServiceParts): Service {
       },
       accept: {
         // An accept is served even if this node has lost the record: the proposer knows all accepted values, and a seal covers
-        // the lost promises.
+        // the lost promises. The acceptor refuses only a conditional accept.
         requires: strong,
         serve: (message, recordKey, reply) => acceptors.serve(recordKey, message, reply, refusing(reply)),
       },

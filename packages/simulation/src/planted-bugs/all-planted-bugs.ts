@@ -2,6 +2,7 @@
 import * as atomic from './atomic-bugs.ts';
 import * as caughtUp from './caught-up-bugs.ts';
 import * as centres from './centre-bugs.ts';
+import * as conditionalAccepts from './conditional-accept-bugs.ts';
 import * as contexts from './context-bugs.ts';
 import * as erasure from './erasure-bugs.ts';
 import * as eventual from './eventual-bugs.ts';
@@ -44,6 +45,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   ...showing('siblings', siblings),
   ...showing('siblings', contexts).map((bug) => ({ ...bug, needsShortContexts: true })),
   ...showing('strong', strong),
+  ...showing('strong', conditionalAccepts),
   ...showing('strong', sharedGets),
   ...showing('mixed', mixed),
   ...showing('membership', membership),

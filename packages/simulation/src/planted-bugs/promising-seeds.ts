@@ -113,6 +113,8 @@ const keysAreBusy: Condition = ({ focus }) => focus === 'kills';
 const hasOneCopy = keyspace('eventual', ({ replicas, keys }) => replicas === 1 && keys > 5);
 const trimsSoon = keyspace('eventual', ({ changesKeptMs = 0 }) => changesKeptMs <= 2000);
 const hasThreeCopies = keyspace('strong', ({ replicas }) => replicas === 3);
+/** Runs in which an owner of three proposes although it has missed a change. */
+const proposersChange = [hasThreeCopies, ownersMissWrites];
 /** A node restarts with a clock that is behind, at the moment at which another goes down. */
 const restartsUncorrected: Condition = ({ plan }) => {
   const times = plan.flatMap(({ kind, at }) => (kind === 'restart' ? at : []));
@@ -187,6 +189,11 @@ const deathWith = (kind: Incident['kind'], matches: (other: Incident, deathAt: n
 
 /** The conditions that a seed must meet, by the name of the bug. A bug that is not listed shows in most kinds of seeds. */
 const conditionsOfBugs: Readonly<Record<string, readonly Condition[]>> = {
+  'accepts-below-promise': proposersChange,
+  'accepts-own-value-first': proposersChange,
+  'ignores-base': proposersChange,
+  'keeps-refused-ballot': proposersChange,
+  'trusts-own-copy': proposersChange,
   'erasure-ignores-hints': [
     ({ erasure, options }) => erasure?.incidents[0] === 'late-hints' && options.cluster.hintMaxAgeMs > 1000,
   ],

@@ -2,9 +2,8 @@
 import { Watermarks } from '@kv/cluster-node/internal';
 import {
   accept,
+  acceptIfCurrent,
   type AcceptorState,
-  type AcceptorStep,
-  type Ballot,
   noOperations,
   prepare,
   RegisterRead,
@@ -70,12 +69,17 @@ export const acceptsAnything: PlantedBug = {
   wrong: 'accepts a value in a strong keyspace although it has promised a higher ballot',
   strategies: (defaults) => ({
     ...defaults,
-    acceptorStore: (dependencies) => defaults.acceptorStore(dependencies, { prepare, accept: acceptUnseen }),
+    acceptorStore: (dependencies) =>
+      defaults.acceptorStore(dependencies, {
+        prepare,
+        accept: (state, ...rest) => accept(withoutPromise(state), ...rest),
+        acceptIfCurrent: (state, ...rest) => acceptIfCurrent(withoutPromise(state), ...rest),
+      }),
   }),
 };
 
-function acceptUnseen<Value>(state: AcceptorState<Value>, ballot: Ballot, value: Value): AcceptorStep<Value> {
-  return accept({ ...state, promised: undefined }, ballot, value);
+function withoutPromise<Value>(state: AcceptorState<Value>): AcceptorState<Value> {
+  return { ...state, promised: undefined };
 }
 
 /** A read of a strong keyspace does not ask a majority. */

@@ -33,6 +33,14 @@ it('a fault that waits for a topology message fires only if a server joins or le
   expect(ambushes.sprung(told({}))).toHaveLength(1);
 });
 
+it('a fault that waits for a conditional accept lets other accepts pass', () => {
+  const ambushes = new Ambushes();
+  ambushes.lay({ ...episode, message: 'conditional-accept', passing: 0 });
+  const [key, ballot] = [Uint8Array.of(1), { counter: 1, proposer: 'p' }];
+  const accept: Message = { type: 'accept', partition: 1, key, ballot, value: key };
+  expect([accept, { ...accept, base: {} }].map((message) => ambushes.sprung(message).length)).toEqual([0, 1]);
+});
+
 it('a message-triggered fault names the role of its victim', () => {
   expect(partOf(episode)).toBe('taker at hand-over');
   expect(partOf({ message: 'moves-told', victim: 'receiver' })).toBe('driver at moves-told');

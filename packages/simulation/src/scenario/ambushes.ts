@@ -1,4 +1,4 @@
-/** Ambushes: faults that a message triggers, so that every step of a move or of an atomic change gets hit. */
+/** Ambushes: faults that a message triggers, so that every step of a move, a round or an atomic change gets hit. */
 import type { Message } from '@kv/wire';
 import type { SeededRandom } from '../world/kernel/seeded-random.ts';
 import {
@@ -38,9 +38,10 @@ export class Ambushes {
   sprung(message: Message, inTurn = false): AmbushEpisode[] {
     // Ignore topologies from before the first membership change or split, because they belong to no rebalance.
     if ('topology' in message && (message.topology.elastic ?? message.topology.splits) === undefined) return [];
+    const name = message.type === 'accept' && message.base !== undefined ? 'conditional-accept' : message.type;
     const sprung: AmbushEpisode[] = [];
     for (const [episode, passing] of inTurn ? [...this.#waiting].slice(0, 1) : this.#waiting) {
-      if (episode.message !== message.type) continue;
+      if (episode.message !== name) continue;
       this.#waiting.set(episode, passing - 1);
       if (passing > 0) continue;
       this.#waiting.delete(episode);
@@ -59,6 +60,8 @@ const parts: Readonly<Record<AmbushEpisode['message'], Readonly<Record<AmbushEpi
   'hand-over': fromReceiver,
   'handed-over': fromSender,
   'atomic-step': { sender: 'coordinator', receiver: 'first owner' },
+  'conditional-accept': { sender: 'proposer', receiver: 'owner' },
+  'accept-reply': { sender: 'owner', receiver: 'proposer' },
   'moves-told': { sender: 'member', receiver: 'driver' },
   'topology-accept': { sender: 'proposer', receiver: 'voter' },
   'topology-adopt': { sender: 'proposer', receiver: 'member' },

@@ -106,13 +106,16 @@ export const moveMessages = [
   'topology-adopt',
 ] as const;
 
+/** The steps of a round that prepares only at its proposer. */
+const roundMessages = ['conditional-accept', 'accept-reply'] as const;
+
 /**
  * Waits for one of these messages, and hits the node that sends or receives it: the receiver or sender of a copy, the
- * member that drives the moves, or a voter.
+ * member that drives the moves, a proposer or a voter.
  */
 export interface AmbushEpisode extends Span {
   readonly kind: 'ambush';
-  readonly message: (typeof moveMessages)[number] | 'atomic-step';
+  readonly message: (typeof moveMessages | typeof roundMessages)[number] | 'atomic-step';
   /** The number of such messages that pass before the fault fires. */
   readonly passing: number;
   readonly victim: 'sender' | 'receiver';
@@ -191,6 +194,8 @@ export interface FaultPlanRequest {
   readonly casualty: string | undefined;
   /** True if the run rebalances. Default: false. */
   readonly copiesMove?: boolean;
+  /** True if the run has a strong keyspace. Default: false. */
+  readonly hasRounds?: boolean;
   /** True if the nodes are in two data centres, which are then cut off from each other for a while. */
   readonly hasCentres?: boolean;
   /** The faults begin and end within this many virtual milliseconds. */
@@ -288,7 +293,8 @@ function drawEpisode(kind: PlannedKind, random: SeededRandom, request: FaultPlan
     case 'disk-slow':
       return [];
     case 'ambush':
-      return request.copiesMove === true ? drawAmbush(random, span) : [];
+      if (request.copiesMove === true) return drawAmbush(random, span);
+      return request.hasRounds === true ? drawRoundAmbush(random, span) : [];
     case 'bit-rot':
     case 'wipe':
       return request.casualty === undefined ? [] : drawDamage(kind, random, strike, request.casualty);
@@ -355,6 +361,12 @@ export function drawAmbush(random: SeededRandom, { at }: Span): AmbushEpisode {
     afterMs: random.logBetween(0.05, 100),
     outcome: random.pick([totalPowerLoss, processCrash]),
   };
+}
+
+/** Conditional accepts are rare while all is well, and the next step follows soon. */
+function drawRoundAmbush(random: SeededRandom, span: Span): AmbushEpisode {
+  const [message, passing, afterMs] = [random.pick(roundMessages), random.integer(0, 3), random.logBetween(0.01, 10)];
+  return { ...drawAmbush(random, span), message, passing, afterMs };
 }
 
 function drawSpan(random: SeededRandom, durationMs: number): Span {

@@ -205,7 +205,7 @@ export class Simulation {
     const mayBeDamaged = copiesMove ? focus === 'damage' : toleratesLoss(options);
     const casualty = mayBeDamaged ? random.fork('casualty').pick(first) : undefined;
     const layout = { copiesMove, hasCentres: options.keyspaces.some(({ centres }) => centres !== undefined) };
-    const request = { ...names, ...layout, durationMs, casualty, without };
+    const request = { ...names, ...layout, hasRounds: strongKeys.length > 0, durationMs, casualty, without };
     const drawPlan = focus === 'kills' ? drawKills : drawFaultPlan;
     const plan = faults ? drawPlan(random.fork('faults'), request) : [];
     const splitting = { ...shared, random: random.fork('splits'), waitsForLoss: focus === 'damage' };

@@ -11,6 +11,7 @@ import { GivenUpVersions } from '../checkers/given-up-versions.ts';
 import { HintMemory } from '../checkers/hint-memory.ts';
 import { type Keeper, KeptHints } from '../checkers/kept-hints.ts';
 import { OneTopology } from '../checkers/one-topology.ts';
+import { OneValue } from '../checkers/one-value.ts';
 import { type ReplicaClaim, ReplicaMemory } from '../checkers/replica-memory.ts';
 import { ServersApart } from '../checkers/servers-apart.ts';
 import { Succession } from '../checkers/succession.ts';
@@ -48,6 +49,7 @@ export class Witnesses {
   readonly #purgeable = new Map<string, Version[]>();
   readonly #replicas = new ReplicaMemory((key, version) => this.#mayBePurged(key, version));
   readonly #acceptors = new AcceptorMemory();
+  readonly #oneValue = new OneValue();
   readonly #watermarks = new WatermarkMemory();
   readonly #clockHears = new ClockHears();
   readonly #givenUp = new GivenUpVersions();
@@ -69,6 +71,7 @@ export class Witnesses {
     const memories = [this.#replicas, this.#acceptors, this.#watermarks, this.#hints, this.#keptHints];
     const all = [
       ...memories,
+      this.#oneValue,
       this.#succession,
       this.#clockHears,
       this.#givenUp,
@@ -95,6 +98,7 @@ export class Witnesses {
       stamped: (versions) => this.#clockHears.hear(versions),
       answered: (node, answer) => this.#absences.hear(node, answer, world.now),
       sent: (from, to, frame) => {
+        this.#oneValue.hear(from, frame.message, world.now);
         // During a rebalance, hints for a former owner go to the current owners. The check `kept-hints` cannot track that.
         if (copiesMove) this.#hearMoves(from, to, frame);
         else this.#keptHints.hear(from, to, frame, world.now);

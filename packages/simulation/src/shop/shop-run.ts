@@ -66,6 +66,7 @@ export class ShopRun {
     const machines = { nodes: [...cluster.nodes.keys()], clients: [], casualty: undefined };
     this.plan = drawFaultPlan(random.fork('faults'), {
       ...machines,
+      hasRounds: true,
       durationMs,
       without: new Set([...without, 'set-back']),
     });

@@ -2,7 +2,7 @@
  * A proposer's requests to one acceptor of a key in a strong keyspace, and the replies (CASPaxos, Rystsov 2018).
  * `@kv/quorum` implements the acceptor. It replies once its new state is durable.
  */
-import type { Accepted, Ballot, Receipt, RegisterFailure, Version } from '@kv/quorum';
+import type { Accepted, Ballot, Base, Receipt, RegisterFailure, Version } from '@kv/quorum';
 import { longBytes } from '../layout/byte-strings.ts';
 import { list, mapped, type MessageLayouts, oneOf, optional, struct, trailing } from '../layout/composites.ts';
 import { ballot, key, meta, readVersion, stamp, version, writeVersion } from '../layout/fields.ts';
@@ -65,6 +65,8 @@ export interface Accept {
   readonly value: RegisterValue | Uint8Array;
   /** Set if no client waits for it. */
   readonly background?: true;
+  /** Makes the accept conditional, see `acceptIfCurrent`. Nodes before release 13 cannot read it. */
+  readonly base?: Base;
 }
 
 export type AcceptReply =
@@ -266,6 +268,25 @@ const backgroundMark: Layout<true | undefined> = {
   },
 };
 
+/** Like {@link backgroundByte}. */
+const baseByte = 254;
+const baseOfAccept = struct<Base>({ ballot: optional(ballot) });
+
+const baseMark: Layout<Base | undefined> = {
+  minSize: 0,
+  write(to, base) {
+    if (base === undefined) return;
+    to.u8(baseByte);
+    baseOfAccept.write(to, base);
+  },
+  read(from) {
+    const { remaining } = from;
+    if (from.u8() === baseByte) return baseOfAccept.read(from);
+    from.backTo(remaining);
+    return undefined;
+  },
+};
+
 const accept = straight<Accept>(
   struct<Accept>({
     type: constant('accept'),
@@ -273,6 +294,7 @@ const accept = straight<Accept>(
     key,
     ballot,
     background: backgroundMark,
+    base: baseMark,
     value: toAccept(registerValue),
   }),
   {
@@ -281,14 +303,19 @@ const accept = straight<Accept>(
       const itsKey = key.read(from);
       const itsBallot = ballot.codec.read(from);
       const background = backgroundMark.read(from);
-      const message: Accept = { type: 'accept', partition, key: itsKey, ballot: itsBallot, value: offered.read(from) };
-      return background ? { ...message, background } : message;
+      const base = baseMark.read(from);
+      const value = offered.read(from);
+      const message: Draft<Accept> = { type: 'accept', partition, key: itsKey, ballot: itsBallot, value };
+      if (background) message.background = background;
+      if (base !== undefined) message.base = base;
+      return message;
     },
     write(to, message) {
       to.u16(message.partition);
       key.write(to, message.key);
       ballot.codec.write(to, message.ballot);
       backgroundMark.write(to, message.background);
+      baseMark.write(to, message.base);
       offered.write(to, message.value);
     },
   },

@@ -260,6 +260,11 @@ describe('the encoding never changes', () => {
       placeHex + acceptedHex + shortHex,
     ],
     [{ type: 'accept', ...place, ballot: accepted, value, background: true }, placeHex + acceptedHex + 'ff' + valueHex],
+    [{ type: 'accept', ...place, ballot: accepted, value, base: {} }, placeHex + acceptedHex + 'fe00' + valueHex],
+    [
+      { type: 'accept', ...place, ballot: promised, value, base: { ballot: accepted } },
+      placeHex + promisedHex + 'fe01' + acceptedHex + valueHex,
+    ],
     [{ type: 'accept-reply', outcome: 'accepted' }, '01'],
     [{ type: 'accept-reply', outcome: 'outbid', promised }, '02' + promisedHex],
     [{ type: 'register-query', ...place, want: 'ballot' }, placeHex + '02'],

@@ -448,7 +448,7 @@ const singles: ArbitrariesOf<Exclude<MessageType, 'page' | 'member-page'>> = {
   ),
   accept: record(
     { type: fc.constant('accept'), ...register, ballot, value: offered },
-    { background: fc.constant(true) },
+    { background: fc.constant(true), base: record({}, { ballot }) },
   ),
   'accept-reply': fc.oneof(
     record({ type: fc.constant('accept-reply' as const), outcome: fc.constant('accepted' as const) }),

@@ -16,13 +16,14 @@ interface RegisterDriverParts<Value, Result> {
 export function driveRegister<Value, Result>(parts: RegisterDriverParts<Value, Result>): () => void {
   const { operation, timers } = parts;
   let pause: Timer | undefined;
+  /** The operation may send one request to some voters later than to the others. */
+  const asks = new Map<RegisterRequest<Value>, AskVoter<Value>>();
   const run = (effects: readonly RegisterEffect<Value, Result>[]): void => {
-    let ask: AskVoter<Value> | undefined;
     for (const effect of effects) {
       if (effect.type === 'send') {
         const { to, request } = effect;
         const answered = (reply: AcceptorReply<Value>): void => run(operation.receive(to, request.ballot, reply));
-        ask ??= parts.ask(request);
+        const ask = asks.getOrInsertComputed(request, () => parts.ask(request));
         ask(to, answered, () => run(operation.fail(to, request.ballot)));
       } else if (effect.type === 'pause') {
         pause = timers.set(effect.milliseconds, () => run(operation.wake(effect.attempt)));

@@ -1,11 +1,13 @@
 /** The types that the coordinator of strong keyspaces shares with its reads, its queue and its forwarding. */
-import type { Receipt, RegisterFailure, RegisterRead, Version, Voters } from '@kv/quorum';
+import type { Receipt, RegisterFailure, RegisterOperation, RegisterRead, Version, Voters } from '@kv/quorum';
 import type { Intent, PendingIntent, RegisterValue } from '@kv/wire';
 import type { Uses } from '../../base/basics.ts';
 import type { ChangeResult } from '../../base/requests.ts';
 import type { Handshake } from '../../cluster/calls/handshake.ts';
 import type { Reach } from '../../cluster/calls/reach.ts';
 import type { Responsiveness } from '../../cluster/calls/responsiveness.ts';
+import type { OwnerSignals } from '../../cluster/calls/usable-owners.ts';
+import type { BallotCeiling } from '../../cluster/clocks/ballot-ceiling.ts';
 import type { BallotSource } from '../../cluster/clocks/ballot-source.ts';
 import type { MemberClocks } from '../../cluster/clocks/member-clocks.ts';
 import type { StampSource } from '../../cluster/clocks/stamp-source.ts';
@@ -20,11 +22,13 @@ import type { changeOnce } from './register-change.ts';
 
 export interface StrongDependencies
   extends ReadDriverDependencies,
-    Uses<'codec' | 'durations' | 'hlc' | 'log' | 'random' | 'ready' | 'timers' | 'traffic'> {
+    Uses<'codec' | 'durations' | 'failures' | 'hlc' | 'log' | 'random' | 'ready' | 'timers' | 'traffic'> {
   readonly atomic: Intents;
   readonly ballots: BallotSource;
+  readonly ceiling: BallotCeiling;
   readonly clocks: MemberClocks;
   readonly handshake: Handshake;
+  readonly health: OwnerSignals['health'];
   readonly reach: Reach;
   readonly responsiveness: Responsiveness;
   readonly soleOwner: SoleOwner;
@@ -32,6 +36,9 @@ export interface StrongDependencies
   readonly strategies: {
     readonly applyInOrder: typeof applyInOrder;
     readonly changeOnce: typeof changeOnce;
+    readonly registerOperation: <Value, Result>(
+      ...given: ConstructorParameters<typeof RegisterOperation<Value, Result>>
+    ) => RegisterOperation<Value, Result>;
     readonly registerRead: <Value>(voters: Voters) => RegisterRead<Value>;
   };
   readonly topology: () => PlacedTopology;

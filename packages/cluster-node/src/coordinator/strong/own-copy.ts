@@ -8,7 +8,7 @@ import type { Timer } from '../../base/ports.ts';
 import type { StrongDependencies, StrongRequest } from './dependencies.ts';
 
 /** The minimum wait for the read. A shorter delay may be a pause of this process rather than a slow disk. */
-const minWaitMs = 20;
+export const minWaitMs = 20;
 
 export class OwnCopy {
   /** Undefined if this member has no value, or could not read it in time. It never changes after {@link whenRead}. */

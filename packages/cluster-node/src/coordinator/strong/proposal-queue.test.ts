@@ -4,6 +4,7 @@ import { expect, it } from 'vitest';
 import { createCounters } from '../../base/counters.ts';
 import { tombstoneRecord } from '../../base/record.ts';
 import type { PeerRequest } from '../../cluster/calls/peer-requests.ts';
+import { defaultStrategies } from '../../node/strategies.ts';
 import { VirtualTime } from '../../testing/virtual-time.ts';
 import type { StrongDependencies, StrongRequest } from './dependencies.ts';
 import { ProposalQueue } from './proposal-queue.ts';
@@ -30,6 +31,7 @@ function start() {
     random: { next: () => 0.5 },
     ballots: { next: () => ({ proposer: 'a' }) },
     counters: createCounters(),
+    strategies: defaultStrategies,
     soleOwner: { owns: () => false },
     membership: { reachable: (members: readonly string[]) => members },
     links: { roundTripMs: () => 0, roundTripToNearestMs: () => 0 },

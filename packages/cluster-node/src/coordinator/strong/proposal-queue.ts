@@ -4,10 +4,10 @@
  */
 import {
   type Ballot,
+  type Change,
   higherBallot,
   type Receipt,
   type RegisterFailure,
-  RegisterOperation,
   type RegisterRequest,
   Voters,
 } from '@kv/quorum';
@@ -23,6 +23,7 @@ import type { StrongDependencies, StrongRequest } from './dependencies.ts';
 import { reassureEveryMs } from './forward-change.ts';
 import { LastRounds } from './last-rounds.ts';
 import { OwnCopy } from './own-copy.ts';
+import { OwnPromises } from './own-promises.ts';
 import { emptyReceipt, type Proposal, Round, type Waiting } from './round.ts';
 import { SpareVoters } from './spare-voters.ts';
 import { withPlan } from './strong-request.ts';
@@ -48,12 +49,14 @@ export class ProposalQueue {
   readonly #lastRounds = new LastRounds();
   readonly #roundTimer = new RoundTimer();
   readonly #spareVoters: SpareVoters;
+  readonly #ownPromises: OwnPromises;
   #waitingBytes = 0;
   #isReassuring = false;
 
   constructor(dependencies: StrongDependencies) {
     this.#dependencies = dependencies;
     this.#spareVoters = new SpareVoters(dependencies, this.#roundTimer);
+    this.#ownPromises = new OwnPromises(dependencies, this.#roundTimer, this.#spareVoters);
   }
 
   /** How long a majority of the owners usually takes to answer, in milliseconds. */
@@ -100,8 +103,8 @@ export class ProposalQueue {
   }
 
   /**
-   * Makes the next round of every key start with a prepare phase. If that phase fails, it is certain that nothing was
-   * changed.
+   * Makes the next round of every key that the lost member owns start with a prepare phase. If that phase fails, it is certain that
+   * nothing was changed.
    */
   linkLost(): void {
     this.#lastRounds.clear();
@@ -177,18 +180,20 @@ export class ProposalQueue {
   }
 
   #agree(key: string, round: Round): void {
-    const { ballots, random, self, timers } = this.#dependencies;
+    const { ballots, random, self, strategies, timers } = this.#dependencies;
     const { batch, plan } = round;
     const last = this.#lastRounds.take(key, plan.epoch);
+    const { proposer, above } = ballots.next();
     if (last === undefined && plan.replicas.includes(self)) {
       const { request } = (batch[0] as Waiting).job;
-      round.ownCopy = new OwnCopy(this.#dependencies, request, this.#roundTimer.roundMs);
+      round.preparesHere = this.#ownPromises.suffice(round, above());
+      if (!round.preparesHere) round.ownCopy = new OwnCopy(this.#dependencies, request, this.#roundTimer.roundMs);
     }
-    const { proposer, above } = ballots.next();
-    const options = { random, pauseMs: 2 * this.#roundMsOf(plan), last, proposer, above };
-    const operation = new RegisterOperation(new Voters(plan.replicas), (current) => round.change(current), options);
+    const own = round.preparesHere ? self : undefined;
+    const options = { random, pauseMs: 2 * this.#roundMsOf(plan), last, own, proposer, above };
+    const change = (current: RegisterValue | undefined): Change<RegisterValue, undefined> => round.change(current);
     round.expire = driveRegister({
-      operation,
+      operation: strategies.registerOperation(new Voters(plan.replicas), change, options),
       timers,
       ask: (request) => this.#ask(round, request),
       done: (result) => {
@@ -214,13 +219,15 @@ export class ProposalQueue {
   }
 
   #ask(round: Round, request: RegisterRequest<RegisterValue>): AskVoter<RegisterValue> {
-    const { clock, counters, peers } = this.#dependencies;
+    const { clock, counters, peers, self } = this.#dependencies;
     const { batch, ownCopy, plan, startedAt } = round;
     const { epoch, recordKey, needed } = plan;
     const { partition, keyspaceId, key } = recordKey;
     const { ballot } = request;
     const proposed = request.type === 'accept' ? request.value : undefined;
-    if (proposed === undefined && round.askedAt !== undefined) counters.operationsOutbid += 1;
+    const base = request.type === 'accept' ? request.base : undefined;
+    const isOwnPrepare = round.preparesHere && round.askedAt === undefined;
+    if (round.isOutbid) counters.operationsOutbid += 1;
     const isForMajority = round.isForMajority(proposed);
     const askedAt = clock.monotonicMs();
     round.askedAt = askedAt;
@@ -229,7 +236,9 @@ export class ProposalQueue {
     const message: Prepare | Accept =
       round.offered === undefined
         ? { type: 'prepare', partition, key, ballot }
-        : { type: 'accept', partition, key, ballot, value: round.offered.value };
+        : base === undefined
+          ? { type: 'accept', partition, key, ballot, value: round.offered.value }
+          : { type: 'accept', partition, key, ballot, value: round.offered.value, base };
     const deletes = proposed === undefined && batch.every(({ job }) => job.deletes);
     const deadline = Math.max(...batch.map(({ job }) => job.request.deadline));
     const traced = batch.find(({ job }) => job.request.origin?.traceparent !== undefined);
@@ -240,10 +249,14 @@ export class ProposalQueue {
     const receipt = (): Receipt => ledger.receipt({ mode: 'strict', got: agreed });
     round.receipt = receipt;
     const accepts = proposed && round.accepts;
-    accepts?.add(plan.replicas.length);
+    accepts?.add(plan.replicas.length - (base === undefined ? 0 : 1));
     const ask: AskVoter<RegisterValue> = (to, answered, failed) => {
       const voter = primary(to);
       ledger.asked(voter);
+      // This member gets a conditional accept only after another voter has accepted it.
+      const wasWithheld = base !== undefined && to === self;
+      if (wasWithheld) accepts?.add(1);
+      const sentAt = wasWithheld ? clock.monotonicMs() : askedAt;
       const own = ownCopy?.accepted;
       // The fields are listed by name: an object spread takes ten times as long.
       peers.ask<Prepare | Accept>({
@@ -267,7 +280,7 @@ export class ProposalQueue {
           // A late answer to a finished attempt says nothing about how long rounds take.
           if (agreed === needed && round.receipt === receipt) this.#roundTimer.record(now - askedAt);
           const isPromise = reply.outcome === 'promised';
-          if (!isPromise) this.#spareVoters.record(to, now - askedAt, now);
+          if (!isPromise) this.#spareVoters.record(to, now - sentAt, now);
           const answer = isPromise ? 'held' : 'applied';
           const accepted = isPromise ? (reply.hasKnown === true ? own : reply.accepted) : undefined;
           const value = isPromise ? accepted?.value : proposed;
@@ -284,6 +297,7 @@ export class ProposalQueue {
         },
       });
     };
+    if (isOwnPrepare) return this.#ownPromises.limitWait(ask, deadline);
     const askWhenRead: AskVoter<RegisterValue> =
       ownCopy === undefined ? ask : (to, answered, failed) => ownCopy.whenRead(() => ask(to, answered, failed));
     return isForMajority ? this.#spareVoters.deferSpares(askWhenRead, plan, deadline) : askWhenRead;

@@ -77,7 +77,9 @@ export class Round {
   refusedBelow: Ballot | undefined;
   /** The ballot and the value that the voters are asked to accept. */
   offered: LastRound | undefined;
-  /** This member's stored value. Undefined if the last round is cached, or this member is no owner. */
+  /** True if the first attempt prepares only at this member. See own-promises.ts. */
+  preparesHere = false;
+  /** This member's stored value. Undefined unless the round begins with a prepare at a majority, and this member is an owner. */
   ownCopy: OwnCopy | undefined;
   /** True if a voter refused the round because it was planned before the last change of the keyspace. */
   isFenced = false;

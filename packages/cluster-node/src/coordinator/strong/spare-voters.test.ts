@@ -16,6 +16,7 @@ import {
   start,
   until,
 } from '../../testing/atomic-cluster.ts';
+import { OwnPromises } from './own-promises.ts';
 import type { TestMember } from '../../testing/test-member.ts';
 
 let owners: [TestMember, TestMember, TestMember];
@@ -47,6 +48,9 @@ async function insert(): Promise<number> {
   return cluster.time.monotonicMs() - startedAt;
 }
 
+/** Makes all rounds begin with a prepare at a majority. */
+const withPrepares = () => vi.spyOn(OwnPromises.prototype, 'suffice').mockReturnValue(false);
+
 /** Lists the prepares and accepts that the member receives from now on. */
 function requestsAt(member: TestMember): Message['type'][] {
   const types: Message['type'][] = [];
@@ -63,14 +67,14 @@ it('the third owner stores the values of an atomic change, although it gets only
   const [near, far] = [requestsAt(owners[1]), requestsAt(owners[2])];
   await insert();
   await pass(30);
-  expect([...near, ...far].filter((type) => type === 'prepare')).toHaveLength(2);
-  expect([...near, ...far].filter((type) => type === 'accept')).toHaveLength(7);
+  expect([...near, ...far]).toEqual(Array(7).fill('accept'));
   await cluster.kill(owners[0]);
   expect(await read(owners[2], ...written)).toEqual(['value', 'value']);
   expect(owners[2].node?.counters.readsConfirmed).toBe(0);
 });
 
 it('a change of one key is accepted by all owners', async () => {
+  using _ = withPrepares();
   const [near, far] = [requestsAt(owners[1]), requestsAt(owners[2])];
   const request = { keyspace, key: bytes(keys[0] as string), to: { type: 'delete' } } as const;
   await resultOf(begin<ChangeResult>((...ends) => owners[0].node?.change(request, ...ends)));
@@ -79,6 +83,7 @@ it('a change of one key is accepted by all owners', async () => {
 });
 
 it.each([1, 2] as const)('owner %i gets no prepares if it is far away', async (index) => {
+  using _ = withPrepares();
   const far = owners[index];
   const types: Message['type'][] = [];
   far.intercept = (frame, from) => {
@@ -104,6 +109,7 @@ it.each([
   ['busy', 1],
 ] as const)('after a late answer, a %s proposer sends a prepare to %i other owners', async (load, expected) => {
   using _ = vi.spyOn(Responsiveness.prototype, 'loadWith').mockReturnValue(load);
+  using _prepares = withPrepares();
   const others = owners.slice(1);
   for (const other of others) {
     other.intercept = (frame, from) => void cluster.time.set(30, () => other.node?.receive(from, frame));

@@ -64,12 +64,15 @@ export class SpareVoters {
     const order = { replicas: plan.replicas, receiver: plan.receiver };
     nearestFirst(order, this.#ranking);
     const nearest = order.replicas.slice(0, needed);
-    if (nearest.includes(self) && this.#isSlowerThan(order.replicas[needed] as string, now)) return ask;
+    // The ranking puts this member first, however slow its disk is.
+    if (nearest.includes(self) && this.#isSlower(self, order.replicas[needed] as string, now)) return ask;
     if (nearest.some((voter) => voter !== self && responsiveness.isOverdue(voter, waitMs))) return ask;
 
     /** The requests to the spare voters. Undefined once they are sent, or no longer needed. */
     let deferred: (() => void)[] | undefined = [];
     let awaited = nearest;
+    /** This member is asked for a conditional accept only after another voter has accepted. */
+    const asked: string[] = [];
     const end = (): (() => void)[] => {
       if (deferred === undefined) return [];
       const asks = deferred;
@@ -84,7 +87,7 @@ export class SpareVoters {
     };
     const wake = (at: number): void => {
       this.#cautionLeft = cautiousRequests;
-      for (const voter of awaited) this.record(voter, at - now, at);
+      for (const voter of awaited) if (asked.includes(voter)) this.record(voter, at - now, at);
       askSpares();
     };
     const late: Sleeper = { operationId: 0, wakesAt: now + waitMs, wake };
@@ -92,6 +95,7 @@ export class SpareVoters {
     return (to, answered, failed) => {
       if (areSparesAsked) return ask(to, answered, failed);
       if (!nearest.includes(to)) return void deferred?.push(() => ask(to, answered, failed));
+      asked.push(to);
       const replied = (reply: AcceptorReply<RegisterValue>): void => {
         awaited = awaited.filter((voter) => voter !== to);
         // One refusal of the ballot ends the attempt.
@@ -105,14 +109,19 @@ export class SpareVoters {
     };
   }
 
+  /** True if one of the voters is far slower than all the others. */
+  hasStraggler(voters: readonly string[]): boolean {
+    const now = this.#parts.clock.monotonicMs();
+    return voters.some((voter) => voters.every((other) => other === voter || this.#isSlower(voter, other, now)));
+  }
+
   forgetMembers(isGone: IsGone): void {
     for (const voter of this.#measured) if (isGone(voter)) this.#ranking.latencies.forget(voter);
     forgetIn(isGone, this.#measured);
   }
 
-  /** Compares this member with a spare, because the ranking puts this member first however slow its disk is. */
-  #isSlowerThan(spare: string, now: number): boolean {
-    const { latencies, self } = this.#ranking;
-    return latencies.usualMs(self, now) > 2 * latencies.usualMs(spare, now) + 1;
+  #isSlower(voter: string, other: string, now: number): boolean {
+    const { latencies } = this.#ranking;
+    return latencies.usualMs(voter, now) > 2 * latencies.usualMs(other, now) + 1;
   }
 }

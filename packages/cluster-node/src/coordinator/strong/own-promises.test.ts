@@ -1,0 +1,204 @@
+/** A round of three owners prepares only at its proposer while all is well, and at a majority otherwise. */
+import type { StorageEngine } from '@kv/lsm-storage/core';
+import { decodeFrame, type Message } from '@kv/wire';
+import { failedForDiskSpace } from '@kv/wire/internal';
+import { afterEach, expect, it, vi } from 'vitest';
+import type { ChangeRequest, ChangeResult } from '../../base/requests.ts';
+import { Handshake } from '../../cluster/calls/handshake.ts';
+import { defaultStrategies, type Strategies } from '../../node/strategies.ts';
+import { Losses } from '../../replica/ranges/losses.ts';
+import {
+  begin,
+  bytes,
+  change,
+  cluster,
+  get,
+  hooks,
+  keyspace,
+  resultOf,
+  set,
+  start,
+  until,
+} from '../../testing/atomic-cluster.ts';
+import type { TestMember } from '../../testing/test-member.ts';
+
+let first: TestMember;
+let second: TestMember;
+let third: TestMember;
+/** Keys that have no register yet, and the first owner `first`. */
+let keys: string[];
+/** The prepares and accepts between nodes. */
+let sent: string[];
+const full = new Set<TestMember>();
+
+afterEach(() => cluster.close());
+
+async function startWarm(planted: Partial<Strategies> = {}): Promise<void> {
+  full.clear();
+  await start({ diskSpace: (member) => ({ free: full.has(member) ? 1 : 1e8, total: 1e8 }) }, planted);
+  hooks.hopMs = 1;
+  [first, second, third] = cluster.placesOf('a').owners as [TestMember, TestMember, TestMember];
+  const all = Array.from({ length: 300 }, (_, index) => `key ${index}`);
+  keys = all.filter((key) => cluster.placesOf(key).owners[0] === first);
+  sent = [];
+  cluster.tap((message) => {
+    if (message.type === 'prepare') sent.push('prepare');
+    if (message.type === 'accept') sent.push(message.base === undefined ? 'accept' : 'conditional');
+  });
+  await put(newKey(), 'warm');
+  await pass(10);
+  sent.length = 0;
+}
+
+const newKey = (): string => keys.pop() ?? expect.fail('no key is left');
+
+function pass(ms: number): Promise<void> {
+  const end = cluster.time.monotonicMs() + ms;
+  return until(() => cluster.time.monotonicMs() >= end);
+}
+
+function put(key: string, value: string, more: Partial<ChangeRequest> = {}, at = first): Promise<ChangeResult> {
+  const to = { type: 'put', value: bytes(value), contentType: 'text/plain' } as const;
+  return resultOf(
+    begin<ChangeResult>((...ends) => at.node?.change({ keyspace, key: bytes(key), to, ...more }, ...ends)),
+  );
+}
+
+function drop(member: TestMember, isLost: (message: Message) => boolean): void {
+  member.intercept = (frame, from) => isLost(decodeFrame(frame).message) || member.node?.receive(from, frame);
+}
+
+/** Stores a value that the first owner misses. A condition that is a function is not forwarded. */
+async function putBesideFirst(key: string, value: string): Promise<void> {
+  drop(first, ({ type }) => type === 'accept');
+  const result = await put(key, value, { condition: { type: 'test', holds: () => true } }, second);
+  expect(result.outcome).toBe('applied');
+  await pass(10);
+  first.intercept = undefined;
+  sent.length = 0;
+}
+
+it('a put of a new key sends one message to each other owner, and all three store it', async () => {
+  await startWarm();
+  const key = newKey();
+  expect(await put(key, 'value')).toMatchObject({ outcome: 'applied' });
+  expect(sent).toEqual(['conditional', 'conditional']);
+  await pass(10);
+  await cluster.kill(third);
+  expect(await get(first, key)).toBe('value');
+  expect(first.node?.counters.readsConfirmed).toBe(0);
+});
+
+it('a proposer that has missed a value prepares, and reports the conflict with that value', async () => {
+  await startWarm();
+  const key = newKey();
+  await putBesideFirst(key, 'missed');
+  const result = await put(key, 'other', { condition: { type: 'absent' } });
+  expect(result).toMatchObject({ outcome: 'conflict', current: { value: bytes('missed') } });
+  expect(sent).toEqual(['conditional', 'conditional', 'prepare', 'prepare', 'accept', 'accept']);
+  expect(await get(first, key)).toBe('missed');
+});
+
+it.each([
+  ['keeps', 'missed', false],
+  ['without its rule overwrites', 'other', true],
+])('an owner that has lost the newest value %s that value', async (_, expected, ignoresLosses) => {
+  const engines: StorageEngine[] = [];
+  const losses: Losses[] = [];
+  await startWarm({
+    engine: (engine) => (engines.push(engine), engine),
+    losses: (engine) => (losses.push(new Losses(engine)), losses.at(-1) as Losses),
+    acceptorStore: (parts) =>
+      defaultStrategies.acceptorStore(ignoresLosses ? { ...parts, losses: { covers: () => false } } : parts),
+  });
+  const [key, index] = [newKey(), cluster.members.indexOf(second)];
+  const apply = vi.spyOn(engines[index]!, 'apply');
+  await putBesideFirst(key, 'missed');
+  await engines[index]!.delete(apply.mock.lastCall![0]);
+  const lost = vi.spyOn(losses[index]!, 'covers').mockReturnValue(true);
+  third.intercept = (frame, from) => void cluster.time.set(5, () => third.node?.receive(from, frame));
+  await put(key, 'other', { condition: { type: 'absent' } });
+  lost.mockRestore();
+  await pass(20);
+  third.intercept = undefined;
+  expect(await get(first, key)).toBe(expected);
+});
+
+it('a node of release 12 gets no conditional accept, and neither does the third owner', async () => {
+  await startWarm();
+  using _ = vi
+    .spyOn(Handshake.prototype, 'knowsRelease')
+    .mockImplementation((member, release) => release <= (member === third.id ? 12 : 13));
+  expect(await put(newKey(), 'value')).toMatchObject({ outcome: 'applied' });
+  expect(sent).toEqual(['prepare', 'accept', 'accept']);
+});
+
+it('a change is unavailable, and not unknown, once the other owners are known to be silent', async () => {
+  await startWarm();
+  for (const member of [second, third]) drop(member, () => true);
+  expect(await put(newKey(), 'value', { timeoutMs: 100 })).toMatchObject({ outcome: 'unknown' });
+  expect(await put(newKey(), 'value', { timeoutMs: 100 })).toMatchObject({ outcome: 'unavailable' });
+});
+
+it('a round prepares at a majority while an owner is dead', async () => {
+  await startWarm();
+  await cluster.kill(third);
+  first.node?.linkLost(third.id);
+  expect(await put(newKey(), 'value')).toMatchObject({ outcome: 'applied' });
+  expect(sent).not.toContain('conditional');
+});
+
+it('only one change waits for a hung disk of its proposer', async () => {
+  await startWarm();
+  const timeOfPut = async (): Promise<number> => {
+    const startedAt = cluster.time.monotonicMs();
+    expect(await put(newKey(), 'value')).toMatchObject({ outcome: 'applied' });
+    return cluster.time.monotonicMs() - startedAt;
+  };
+  first.stalls.hang('sync');
+  const times: number[] = [];
+  for (let count = 0; count < 10; count += 1) times.push(await timeOfPut());
+  expect(Math.max(...times)).toBeLessThan(40);
+  expect(times.filter((ms) => ms >= 20)).toHaveLength(1);
+  first.stalls.resume();
+});
+
+it.each([
+  ['all owners', () => [first, second, third]],
+  ['the other owners', () => [second, third]],
+])('a put of a new key is rejected, and never applied, if the disks of %s are full', async (_, owners) => {
+  await startWarm();
+  const key = newKey();
+  for (const owner of owners()) full.add(owner);
+  await pass(150);
+  const { outcome, receipt } = await put(key, 'value');
+  expect([outcome, failedForDiskSpace(receipt)]).toEqual(['unavailable', true]);
+  full.clear();
+  await cluster.elapse(1000);
+  for (const member of cluster.members) expect(await get(member, key)).toBe('absent');
+});
+
+it.each([0, 5000])(
+  'an atomic change of new keys waits for at most one sync more than with prepares, after %i ms without requests',
+  { tags: 'thorough' },
+  async (idleMs) => {
+    const syncMs = 20;
+    await startWarm();
+    for (const member of cluster.members) member.stalls.delayMs.sync = syncMs;
+    const timeOfInserts = async (): Promise<number> => {
+      const times: number[] = [];
+      for (let count = 0; count < 9; count += 1) {
+        await pass(5 * syncMs);
+        await cluster.elapse(idleMs);
+        const startedAt = cluster.time.monotonicMs();
+        await change(first, [set(newKey(), 'value'), set(newKey(), 'value')]);
+        times.push(cluster.time.monotonicMs() - startedAt);
+      }
+      return times.toSorted((a, b) => a - b)[4] as number;
+    };
+    const conditionalMs = await timeOfInserts();
+    expect(sent).toContain('conditional');
+    using _ = vi.spyOn(Handshake.prototype, 'knowsRelease').mockImplementation((_member, release) => release <= 12);
+    expect(conditionalMs).toBeLessThanOrEqual((await timeOfInserts()) + syncMs);
+  },
+);
