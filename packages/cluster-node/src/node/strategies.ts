@@ -27,6 +27,7 @@ import { readPastIntent } from '../coordinator/atomic/protocol.ts';
 import { failureBesideBrokenLink, needsOwner } from '../coordinator/eventual/absent-keys.ts';
 import { type MakeSharedGets, SharedGets } from '../coordinator/request/shared-gets.ts';
 import { applyInOrder } from '../coordinator/strong/apply-in-order.ts';
+import { lastRoundsBytes } from '../coordinator/strong/last-rounds.ts';
 import { changeOnce } from '../coordinator/strong/register-change.ts';
 import { AcceptorStore } from '../replica/acceptor-store.ts';
 import { mergeWithFloors } from '../replica/context-floor.ts';
@@ -86,6 +87,8 @@ export class Strategies {
   /** True if anti-entropy must copy the first version over the second. Both are encoded as in hash trees. */
   readonly isNewer: typeof isNewerVersion = isNewerVersion;
   readonly acceptorStore: Factory<typeof AcceptorStore> = (...given) => new AcceptorStore(...given);
+  /** The memory for the last round of each key. */
+  readonly lastRoundsBytes: number = lastRoundsBytes;
   readonly registerOperation = <Value, Result>(
     ...given: ConstructorParameters<typeof RegisterOperation<Value, Result>>
   ): RegisterOperation<Value, Result> => new RegisterOperation(...given);

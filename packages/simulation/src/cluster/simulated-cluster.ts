@@ -130,6 +130,7 @@ export class SimulatedCluster {
       jobWaitMs: options.jobWaitMs,
       replacements,
       contexts: options.contexts,
+      forgetsRounds: options.forgetsRounds,
       declaredDown,
       chargesBatches: this.#config.chargesBatches,
       autoscaler: this.#config.autoscaler,

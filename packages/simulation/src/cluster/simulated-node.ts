@@ -61,6 +61,7 @@ export interface SimulatedNodeConfig {
   readonly jobWaitMs: number;
   readonly replacements: Replacements;
   readonly contexts?: ContextLimits | undefined;
+  readonly forgetsRounds?: boolean | undefined;
   /** Called when the node could not start, stopped by itself, or failed to close. */
   readonly ended: (node: SimulatedNode, what: string, error: unknown) => void;
   /** Called when the node refuses the hello from this address. By default the sender never learns the reason. */
@@ -242,7 +243,8 @@ export class SimulatedNode {
   start(create: boolean = this.#joined !== undefined && !this.#hasBegun): void {
     const incarnation = this.machine.start();
     const { topology, nodeId, options, replacements, tcp: network, address } = this.config;
-    const defaults = withContextLimits(defaultStrategies, this.config.contexts);
+    const limited = withContextLimits(defaultStrategies, this.config.contexts);
+    const defaults = this.config.forgetsRounds === true ? { ...limited, lastRoundsBytes: 0 } : limited;
     const strategies = this.#watched(replacements.strategies?.(defaults) ?? defaults, incarnation);
     let connection: { readonly endpoint: Endpoint; readonly greeting: Uint8Array } | undefined;
     const work = new NodeWork(incarnation);

@@ -66,4 +66,6 @@ export interface ClusterOptions {
   readonly purge: PurgeOptions;
   /** The limits of sibling contexts. Default: those of production, which a run does not reach. */
   readonly contexts?: ContextLimits;
+  /** True if proposers cache no last rounds. The few keys of a run then take the paths of keys that were not written lately. */
+  readonly forgetsRounds?: boolean;
 }

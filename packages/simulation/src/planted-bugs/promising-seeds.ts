@@ -114,7 +114,13 @@ const hasOneCopy = keyspace('eventual', ({ replicas, keys }) => replicas === 1 &
 const trimsSoon = keyspace('eventual', ({ changesKeptMs = 0 }) => changesKeptMs <= 2000);
 const hasThreeCopies = keyspace('strong', ({ replicas }) => replicas === 3);
 /** Runs in which an owner of three proposes although it has missed a change. */
-const proposersChange = [hasThreeCopies, ownersMissWrites];
+const proposersChange: readonly Condition[] = [
+  hasThreeCopies,
+  has('loss', 'partition', 'one-way-cut'),
+  // After an idle time a round prepares at a majority, and repair would bring the missed change first.
+  ({ options: { cluster, workload } }) =>
+    cluster.forgetsRounds === true && workload.bursts > 50 && cluster.repairIntervalMs > 5000,
+];
 /** A node restarts with a clock that is behind, at the moment at which another goes down. */
 const restartsUncorrected: Condition = ({ plan }) => {
   const times = plan.flatMap(({ kind, at }) => (kind === 'restart' ? at : []));

@@ -15,7 +15,8 @@ const timeoutMs = 2500;
 
 /** Draws the options of a seed. In some seeds, keys have only one replica. */
 export function drawCopies(ofSeed: SeededRandom, scenario: ScenarioName, bug: PlantedBug | undefined): ScenarioOptions {
-  const options = drawOptions(ofSeed.fork('options'), scenario);
+  const drawn = drawOptions(ofSeed.fork('options'), scenario);
+  const options = { ...drawn, cluster: { ...drawn.cluster, forgetsRounds: ofSeed.fork('rounds').chance(0.5) } };
   const random = ofSeed.fork('one-copy');
   if (!random.chance(oneCopyShareOf(scenario, bug))) return options;
   const oneCopy = random.chance(0.5) ? { growsAfterShare: random.between(0.1, 0.6) } : {};

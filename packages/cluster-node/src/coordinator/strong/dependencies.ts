@@ -36,6 +36,7 @@ export interface StrongDependencies
   readonly strategies: {
     readonly applyInOrder: typeof applyInOrder;
     readonly changeOnce: typeof changeOnce;
+    readonly lastRoundsBytes: number;
     readonly registerOperation: <Value, Result>(
       ...given: ConstructorParameters<typeof RegisterOperation<Value, Result>>
     ) => RegisterOperation<Value, Result>;

@@ -13,9 +13,9 @@ export interface LastRound {
   readonly epoch: number;
 }
 
-const maxBytes = 32 * 1024 * 1024;
+export const lastRoundsBytes: number = 32 * 1024 * 1024;
 /** Entries are evicted in bulk, because a new iterator of a `Map` first walks past all entries that were deleted at its front. */
-const evictedBytes = maxBytes / 64;
+const evictedShare = 1 / 64;
 /** Larger values are not cached: the prepare phase costs little compared with sending them. */
 const maxValueBytes = 16 * 1024;
 /** The memory that an entry takes in addition to its key and value. */
@@ -24,7 +24,12 @@ const entryOverheadBytes = 512;
 export class LastRounds {
   /** Ordered from oldest to newest. */
   readonly #rounds = new Map<string, LastRound>();
+  readonly #maxBytes: number;
   #bytes = 0;
+
+  constructor(maxBytes: number = lastRoundsBytes) {
+    this.#maxBytes = maxBytes;
+  }
 
   /** Removes and returns the entry. It is valid for one round, which calls `keep` if it succeeds. */
   take(key: string, epoch: number): Accepted<RegisterValue> | undefined {
@@ -50,9 +55,9 @@ export class LastRounds {
     if (round.value.length > maxValueBytes) return;
     this.#rounds.set(key, round);
     this.#bytes += entryOverheadBytes + key.length + round.value.length;
-    if (this.#bytes <= maxBytes) return;
+    if (this.#bytes <= this.#maxBytes) return;
     for (const [oldest, its] of this.#rounds) {
-      if (this.#bytes <= maxBytes - evictedBytes) return;
+      if (this.#bytes <= (1 - evictedShare) * this.#maxBytes) return;
       this.#drop(oldest, its);
     }
   }

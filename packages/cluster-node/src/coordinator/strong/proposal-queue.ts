@@ -46,7 +46,7 @@ export class ProposalQueue {
   readonly #rounds = new Map<string, Round>();
   /** The changes of each round that is about to begin. */
   readonly #forming = new Map<string, Waiting[]>();
-  readonly #lastRounds = new LastRounds();
+  readonly #lastRounds: LastRounds;
   readonly #roundTimer = new RoundTimer();
   readonly #spareVoters: SpareVoters;
   readonly #ownPromises: OwnPromises;
@@ -55,6 +55,7 @@ export class ProposalQueue {
 
   constructor(dependencies: StrongDependencies) {
     this.#dependencies = dependencies;
+    this.#lastRounds = new LastRounds(dependencies.strategies.lastRoundsBytes);
     this.#spareVoters = new SpareVoters(dependencies, this.#roundTimer);
     this.#ownPromises = new OwnPromises(dependencies, this.#roundTimer, this.#spareVoters);
   }
