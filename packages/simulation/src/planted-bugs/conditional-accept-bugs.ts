@@ -37,9 +37,8 @@ export const acceptsBelowPromise: PlantedBug = {
   }),
 };
 
-/** An operation that remembers its arguments, for the bugs below. */
+/** An operation that remembers its own voter, for the bugs below. */
 class OpenOperation<Value, Result> extends RegisterOperation<Value, Result> {
-  protected readonly change: (current: Value | undefined) => Change<Value, Result>;
   protected readonly own: string | undefined;
 
   constructor(
@@ -48,7 +47,6 @@ class OpenOperation<Value, Result> extends RegisterOperation<Value, Result> {
     options: RegisterOptions<Value>,
   ) {
     super(voters, change, options);
-    this.change = change;
     this.own = options.own;
   }
 }
@@ -76,24 +74,6 @@ export const acceptsOwnValueFirst: PlantedBug = {
   name: 'accepts-own-value-first',
   wrong: 'stores its own conditional accept before another owner has accepted it',
   strategies: proposingWith(AcceptsFirst),
-};
-
-class TrustsOwnCopy<Value, Result> extends OpenOperation<Value, Result> {
-  override receive(voter: string, ballot: Ballot, reply: AcceptorReply<Value>): RegisterEffect<Value, Result>[] {
-    const effects = super.receive(voter, ballot, reply);
-    if (reply.type !== 'promised' || !isConditional(effects[0])) return effects;
-    const value = reply.accepted?.value;
-    const { next, result } = this.change(value);
-    if (next !== undefined) return effects;
-    this.expire();
-    return [{ type: 'answer', result: { outcome: 'done', result, value, ballot: undefined } }];
-  }
-}
-
-export const trustsOwnCopy: PlantedBug = {
-  name: 'trusts-own-copy',
-  wrong: 'answers a change that writes nothing, such as a refused condition, from its own copy alone',
-  strategies: proposingWith(TrustsOwnCopy),
 };
 
 class KeepsBallot<Value, Result> extends OpenOperation<Value, Result> {

@@ -199,7 +199,6 @@ const conditionsOfBugs: Readonly<Record<string, readonly Condition[]>> = {
   'accepts-own-value-first': proposersChange,
   'ignores-base': proposersChange,
   'keeps-refused-ballot': proposersChange,
-  'trusts-own-copy': proposersChange,
   'erasure-ignores-hints': [
     ({ erasure, options }) => erasure?.incidents[0] === 'late-hints' && options.cluster.hintMaxAgeMs > 1000,
   ],

@@ -1,5 +1,6 @@
 /** A round of three owners prepares only at its proposer while all is well, and at a majority otherwise. */
 import type { StorageEngine } from '@kv/lsm-storage/core';
+import { RegisterOperation } from '@kv/quorum';
 import { decodeFrame, type Message } from '@kv/wire';
 import { failedForDiskSpace } from '@kv/wire/internal';
 import { afterEach, expect, it, vi } from 'vitest';
@@ -97,6 +98,35 @@ it('a proposer that has missed a value prepares, and reports the conflict with t
   expect(result).toMatchObject({ outcome: 'conflict', current: { value: bytes('missed') } });
   expect(sent).toEqual(['conditional', 'conditional', 'prepare', 'prepare', 'accept', 'accept']);
   expect(await get(first, key)).toBe('missed');
+});
+
+/** A planted bug: the proposer answers a change that writes nothing as soon as it has read its own copy. */
+const trustingOwnCopy: Strategies['registerOperation'] = (voters, change, options) => {
+  const operation = new RegisterOperation(voters, change, options);
+  const receive = operation.receive.bind(operation);
+  operation.receive = (voter, ballot, reply) => {
+    if (voter !== options.own || reply.type !== 'promised') return receive(voter, ballot, reply);
+    const value = reply.accepted?.value;
+    const { next, result } = change(value);
+    if (next !== undefined) return receive(voter, ballot, reply);
+    return [{ type: 'answer', result: { outcome: 'done', result, value, ballot: undefined } }];
+  };
+  return operation;
+};
+
+it.each([
+  ['the newest value', 'missed', {}],
+  ['an old value if the proposer trusts its own copy', 'second', { registerOperation: trustingOwnCopy }],
+])('a condition that can never hold again is refused with %s', async (_, expected, planted) => {
+  await startWarm({ lastRoundsBytes: 0, ...planted });
+  const key = newKey();
+  const replaced = await put(key, 'first');
+  await put(key, 'second');
+  await pass(10);
+  await putBesideFirst(key, 'missed');
+  const version = replaced.outcome === 'applied' ? replaced.version : expect.fail('the first put has failed');
+  const result = await put(key, 'other', { condition: { type: 'version', version } });
+  expect(result).toMatchObject({ outcome: 'conflict', current: { value: bytes(expected) } });
 });
 
 it.each([
