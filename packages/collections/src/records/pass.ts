@@ -102,7 +102,9 @@ export async function pass(store: Store, lost: AbortSignal, settings: PassSettin
     }
     return { repaired, obstacles, version };
   } catch (error) {
-    if (isKvError(error, 'CONFLICT')) return { repaired, obstacles, version: undefined };
+    // A restore that replaces the keyspace invalidates the pass's cursor as well as its progress.
+    const isUndone = isKvError(error, 'CONFLICT') || isKvError(error, 'INVALID_CURSOR');
+    if (isUndone) return { repaired, obstacles, version: undefined };
     throw error;
   }
 }

@@ -190,3 +190,18 @@ it('an index is not marked complete if the restore has undone a part of its buil
   });
   expect([await (await store.open({ users }, {}, restoring)).verify(), undo]).toEqual([[], undefined]);
 });
+
+it('a repair begins again if a restore has replaced the keyspace between two pages', async () => {
+  await (await store.open({ users })).users.put('a', { email: 'a' });
+  let isReplaced = false;
+  const restoring = hooked(store.kv, (method, run) => {
+    if (method !== 'scanPage' || !isReplaced) return run();
+    isReplaced = false;
+    return Promise.reject(new KvError('INVALID_CURSOR', 'the cursor belongs to another keyspace'));
+  });
+  const db = await store.open({ users }, {}, restoring);
+  await store.raw.deleteMany(await store.keys('users.'));
+  isReplaced = true;
+  await db.repair();
+  expect([await db.verify(), isReplaced]).toEqual([[], false]);
+});
