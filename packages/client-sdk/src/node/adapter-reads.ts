@@ -1,6 +1,6 @@
 /** The reads that the adapters need beyond the methods of a keyspace. */
 import { formatVersion } from '@kv/quorum';
-import { asOneCall, stepOptions } from '../core/api/call-steps.ts';
+import { asOneCall, atOnceIn, maxPagedReads, stepOptions } from '../core/api/call-steps.ts';
 import { type HasOptions, type Keyspace, onFound } from '../core/api/keyspace.ts';
 import { resultsOf, settleAll } from '../core/operations/batch.ts';
 import type { ScanEntry } from '../core/operations/scan.ts';
@@ -33,5 +33,6 @@ export async function readAll<Value>(
   keys: readonly string[],
   prepare: (key: string) => () => Promise<Value>,
 ): Promise<Value[]> {
-  return resultsOf(await asOneCall(keyspace, () => settleAll(keys.map(prepare), (read) => read)), keys, false);
+  const atOnce = atOnceIn(keyspace, maxPagedReads);
+  return resultsOf(await asOneCall(keyspace, () => settleAll(keys.map(prepare), (read) => read, atOnce)), keys, false);
 }

@@ -40,8 +40,10 @@ import type {
 import { originOf } from '../base/tenants.ts';
 import { deadlineOf } from '../base/time-to-live.ts';
 import type { InboundRequest, Reply } from '../cluster/calls/handler.ts';
+import { allEnded } from './eventual/all-ended.ts';
 import { recordsOfPage } from './eventual/page-records.ts';
-import { startPage } from './eventual/start-page.ts';
+import { type KeyWrite, writeTogether } from './eventual/page-write.ts';
+import { QuorumGroups } from './eventual/quorum-groups.ts';
 import { startWrite } from './eventual/start-write.ts';
 import { plainReader, siblingReader, strongReader } from './readers.ts';
 import type { CoordinatorDependencies } from './request/dependencies.ts';
@@ -70,6 +72,7 @@ interface CoordinatorParts extends CoordinatorDependencies {
 export class Coordinator {
   readonly #dependencies: CoordinatorParts;
   readonly #plans: PartitionPlans;
+  readonly #writes: Parameters<typeof startWrite>[1];
   readonly #slowOwner: SlowOwnerRefusals;
   readonly #forwarded = new ForwardedWrites();
   readonly #plainGets: SharedGets<StoredReadResult>;
@@ -79,6 +82,8 @@ export class Coordinator {
   constructor(dependencies: CoordinatorParts) {
     this.#dependencies = dependencies;
     this.#plans = new PartitionPlans(dependencies);
+    const pages = new QuorumGroups<KeyWrite>((keys) => writeTogether(dependencies, keys));
+    this.#writes = { plans: this.#plans, pages };
     this.#slowOwner = new SlowOwnerRefusals(dependencies);
     const { sharedGets } = dependencies.strategies;
     this.#plainGets = sharedGets(dependencies, plainReader(dependencies));
@@ -161,11 +166,15 @@ export class Coordinator {
     if (backupBarrier.delay(() => this.putPage(page, options, done, refused), refused)) return;
     const keyspace = knownKeyspace(topology(), options.keyspace);
     const records = recordsOfPage(this.#dependencies, page, keyspace);
-    const requestOf = (key: Uint8Array): DeleteRequest => ({ ...options, key, level: 'quorum' });
-    const requestContext = this.#writeContext(requestOf(records[0]?.key as Uint8Array), 'eventual', refused);
+    const ended = allEnded(records.length, done, refused);
+    // All records are planned before the first one starts, so that an error means that nothing was sent.
+    const writes = records.map((record) => {
+      const request = { ...options, key: record.key, level: 'quorum', isPaged: true } as const;
+      const requestContext = this.#writeContext(request, 'eventual', ended.refused);
+      return { requestContext, write: { version: page.version, record } };
+    });
     admitStamp(clocks, page.version);
-    const planOf = (key: Uint8Array): RequestPlan => this.#plan(requestOf(key), 'w', 'eventual', keyspace.id);
-    startPage(this.#dependencies, requestContext, { version: page.version, records, planOf }, done, refused);
+    for (const write of writes) startWrite(this.#dependencies, this.#writes, write, ended.done);
   }
 
   /** Writes a tombstone. The callbacks and errors are those of `put`. */
@@ -316,7 +325,7 @@ export class Coordinator {
       const record = value === undefined ? tombstoneRecord : valueRecords(value, keyspace.compressed ? codec : noCodec);
       start = (stamp) => {
         const write = { version: stamp, record: record(stamp) };
-        startWrite(this.#dependencies, this.#plans, { requestContext, write }, done);
+        startWrite(this.#dependencies, this.#writes, { requestContext, write }, done);
       };
     }
     if (version === undefined) stamps.issue(start, refused, value === undefined, requestContext.deadline);

@@ -19,9 +19,10 @@ import type { Replica } from './replica.ts';
 import { replyWithRead } from './reply-with-read.ts';
 import { refusalOf } from './request-checks.ts';
 import { type ScanHandlerParts, scanHandlers } from './scan-handlers.ts';
+import { writeManyHandler, type WriteManyParts } from './write-many.ts';
 import { writePageHandler } from './write-page.ts';
 
-interface ReplicaServiceParts extends EraserParts, ScanHandlerParts, Uses<'dotActor'> {
+interface ReplicaServiceParts extends EraserParts, ScanHandlerParts, WriteManyParts, Uses<'dotActor'> {
   readonly acceptors: AcceptorStore;
   readonly deletions: PurgeCandidates;
   readonly expiries: PurgeCandidates;
@@ -60,6 +61,7 @@ export function replicaService(parts: ReplicaServiceParts): Service {
           replica.write(recordKey, message, reply, refusing(reply));
         },
       },
+      'replica-write-many': writeManyHandler(parts),
       'replica-page': writePageHandler(parts),
       'repair-write': {
         requires: eventual,

@@ -1,4 +1,4 @@
-/** Stores a page of a restore. Each record is an ordinary write, so hash trees, journals and change logs see it. */
+/** Stores a page of a restore that a node of 0.12.0 coordinates. Each record is an ordinary write, so hash trees, journals and change logs see it. */
 import { type Message, type Refusal, versionOfMeta } from '@kv/wire';
 import type { ReplicaPage } from '@kv/wire/internal';
 import { refusal } from '../base/refusals.ts';

@@ -26,6 +26,7 @@ import { endOfGreeting, frameIn } from './greeted-frame.ts';
 import type { SimulatedCluster } from './simulated-cluster.ts';
 import type { SimulatedNode } from './simulated-node.ts';
 import { WholeTopologies } from './whole-topologies.ts';
+import { WrittenRecords } from './written-records.ts';
 
 export interface NodeListener {
   /** `askedAt` is the virtual time of the request to the replica. */
@@ -59,10 +60,12 @@ export function listenToNodes(world: World, cluster: SimulatedCluster, listener:
   const topologies = new WholeTopologies();
   const claims = new ClaimMatcher(listener, (id) => addressOf.get(id) ?? id);
   const promises = new PromiseMatcher(listener);
+  const written = new WrittenRecords();
   world.network.onSend((from, to, greeted) => {
     const type = greeted[endOfGreeting(greeted) + typeAt] ?? 0;
     if (type < firstTypeAboutKeys || (type >= scanTypes.first && type <= scanTypes.last)) return;
-    for (const frame of framesIn(decodeFrame(frameIn(greeted)))) hear(from, to, frame);
+    for (const part of framesIn(decodeFrame(frameIn(greeted))))
+      for (const frame of written.framesIn(from, to, part)) hear(from, to, frame);
   });
 
   function hear(from: string, to: string, frame: Frame): void {

@@ -24,7 +24,7 @@ describe('runInKeyOrder', () => {
           const ended = new Set<number>();
           const results = runInKeyOrder(
             batch,
-            atOnce,
+            () => atOnce,
             (index) => new Promise((end) => running.set(index, () => end(-index))),
           );
           while (ended.size < batch.length) {
@@ -48,6 +48,12 @@ describe('runInKeyOrder', () => {
 
   it('rejects if an operation does', async () => {
     const defect = new Error('a defect');
-    await expect(runInKeyOrder([undefined], 1, () => Promise.reject(defect))).rejects.toBe(defect);
+    await expect(
+      runInKeyOrder(
+        [undefined],
+        () => 1,
+        () => Promise.reject(defect),
+      ),
+    ).rejects.toBe(defect);
   });
 });

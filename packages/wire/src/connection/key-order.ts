@@ -20,11 +20,12 @@ interface Stage {
  * Returns the results in the order of the operations. An operation that waits for its key does not count towards `atOnce`, so it delays
  * no other key.
  * @param operations undefined for an operation that waits for no other
+ * @param atOnce returns the present limit of the operations that run at once, at least 1
  * @param run must not reject: the failure of an operation is its result
  */
 export function runInKeyOrder<Result>(
   operations: readonly (KeyedOperation | undefined)[],
-  atOnce: number,
+  atOnce: () => number,
   run: (index: number) => Promise<Result>,
 ): Promise<Result[]> {
   const stages = stagesOf(operations);
@@ -35,7 +36,7 @@ export function runInKeyOrder<Result>(
   return new Promise((resolve, reject) => {
     const work = async (): Promise<void> => {
       workers += 1;
-      while (begun < ready.length) {
+      while (begun < ready.length && workers <= atOnce()) {
         const index = ready[begun++] as number;
         results[index] = await run(index);
         const stage = stages[index];
@@ -46,7 +47,7 @@ export function runInKeyOrder<Result>(
       if ((workers -= 1) === 0) resolve(results);
     };
     const addWorkers = (): void => {
-      while (workers < atOnce && begun < ready.length) work().catch(reject);
+      while (workers < atOnce() && begun < ready.length) work().catch(reject);
     };
     if (ready.length === 0) resolve(results);
     addWorkers();

@@ -458,6 +458,17 @@ describe('the encoding never changes', () => {
       },
       '00000001 00000001 00000002 01 0003 17 00000001 00',
     ],
+    [
+      {
+        type: 'replica-write-many',
+        records: [{ key: Uint8Array.of(7), meta: Uint8Array.of(9), value: Uint8Array.of(8) }],
+      },
+      '00000001 0001 07 0001 09 00000001 08',
+    ],
+    [
+      { type: 'replica-write-many-reply', outcomes: [{ outcome: 'applied' }, { outcome: 'error', code: 'A' }] },
+      '00000002 01 03 0001 41',
+    ],
     [{ type: 'activity-request', samples: true }, '01'],
     [{ type: 'history-request', span: '1h' }, '02'],
     [{ type: 'erasure-wanted', id: 1, requestId: 2 }, '000000000001 000000000002'],

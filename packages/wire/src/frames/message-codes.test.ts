@@ -153,5 +153,7 @@ it('the codes of the message types never change', async () => {
     'replica-page': 131,
     page: 224,
     'member-page': 225,
+    'replica-write-many': 226,
+    'replica-write-many-reply': 227,
   });
 });

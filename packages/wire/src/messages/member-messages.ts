@@ -23,6 +23,7 @@ import { type ReplicaScanMessage, replicaScanMessages } from './replica-scan.ts'
 import { type TopologyRegisterMessage, topologyRegisterMessages } from './topology-register.ts';
 import { type TreeMessage, treeMessages } from './tree.ts';
 import { type ReplicaWatchMessage, replicaWatchMessages } from './watch.ts';
+import { type WriteManyMessage, writeManyMessages } from './write-many.ts';
 
 export type MemberMessage =
   | ActivityMessage
@@ -47,7 +48,8 @@ export type MemberMessage =
   | RoomMessage
   | ScalingMessage
   | TopologyRegisterMessage
-  | TreeMessage;
+  | TreeMessage
+  | WriteManyMessage;
 
 export const memberMessages: MessageLayouts<MemberMessage> = {
   ...activityMessages,
@@ -73,4 +75,5 @@ export const memberMessages: MessageLayouts<MemberMessage> = {
   ...scalingMessages,
   ...topologyRegisterMessages,
   ...treeMessages,
+  ...writeManyMessages,
 };

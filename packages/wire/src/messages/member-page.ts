@@ -10,9 +10,17 @@ import {
   type ReplicaWrite,
   type ReplicaWriteReply,
 } from './replica.ts';
+import { type WriteManyMessage, writeManyMessages } from './write-many.ts';
 
 export type PagedMessage =
-  ReplicaWrite | ReplicaWriteReply | ReplicaRead | ReplicaReadReply | RegisterQuery | RegisterQueryReply | Refusal;
+  | ReplicaWrite
+  | ReplicaWriteReply
+  | ReplicaRead
+  | ReplicaReadReply
+  | RegisterQuery
+  | RegisterQueryReply
+  | Refusal
+  | WriteManyMessage;
 
 /** A coordinator's requests to one replica, or those of the replica's replies that became ready together. */
 export interface MemberPage {
@@ -29,6 +37,7 @@ const carried: MessageLayouts<PagedMessage> = {
   'register-query': registerMessages['register-query'],
   'register-query-reply': registerMessages['register-query-reply'],
   error: requestMessages.error,
+  ...writeManyMessages,
 };
 
 export function fitsMemberPage(message: { readonly type: string }): message is PagedMessage {

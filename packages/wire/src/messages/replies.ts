@@ -6,6 +6,7 @@ const replyTypes = {
   'gossip-summary': 'gossip-summary-ack',
   ping: 'pong',
   'replica-write': 'replica-write-reply',
+  'replica-write-many': 'replica-write-many-reply',
   'replica-page': 'replica-write-reply',
   'repair-write': 'replica-write-reply',
   'hint-write': 'replica-write-reply',

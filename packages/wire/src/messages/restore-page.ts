@@ -7,6 +7,7 @@ import { list, type MessageLayouts, optional, struct } from '../layout/composite
 import { type Content, content, key, meta, version } from '../layout/fields.ts';
 import { u16, u48 } from '../layout/scalars.ts';
 import { clientPageMessages, type Page } from './page.ts';
+import type { KeyRecord } from './write-many.ts';
 
 export const maxPageRecords = 256;
 /** The most uncompressed bytes of all values in a page, unless it has only one value. A node decompresses them in one step. */
@@ -27,26 +28,20 @@ export interface RestorePage {
   readonly records: readonly PageRecord[];
 }
 
-export interface ReplicaPageRecord {
-  readonly key: Uint8Array;
-  readonly meta: Uint8Array;
-  readonly value: Uint8Array;
-}
-
-/** A coordinator sends this page to an owner. It is answered by `replica-write-reply`, once all records are durable. */
+/** A coordinator of 0.12.0 sends this page to an owner. It is answered by `replica-write-reply`, once all records are durable. */
 export interface ReplicaPage {
   readonly type: 'replica-page';
   readonly partition: number;
   /** The key of the first record. The page is routed, held and refused like a write of this key. */
   readonly key: Uint8Array;
   /** At least one record. All have the same version, and belong to the partition. */
-  readonly records: readonly ReplicaPageRecord[];
+  readonly records: readonly KeyRecord[];
 }
 
 export type PageMessage = Page | RestorePage | ReplicaPage;
 
 const pageRecord = struct<PageRecord>({ key, deadline: optional(u48), ...content });
-const replicaRecord = struct<ReplicaPageRecord>({ key, meta, value: longBytes });
+const replicaRecord = struct<KeyRecord>({ key, meta, value: longBytes });
 
 /** The client's bundle for Node has these messages, and its bundle for browsers does not. */
 export const pageMessages: MessageLayouts<PageMessage> = {

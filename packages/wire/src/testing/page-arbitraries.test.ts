@@ -9,7 +9,21 @@ export function pageOf<Type extends string, Carried>(type: Type, message: fc.Arb
   return record({ type: fc.constant(type), parts: fc.array(part, { minLength: 1, maxLength: 3 }) });
 }
 
+const recordOutcome = fc.oneof(
+  record({ outcome: fc.constant('applied' as const) }),
+  record({ outcome: fc.constant('superseded' as const), version }),
+  record({ outcome: fc.constant('error' as const), code: fc.string({ maxLength: 16 }) }),
+);
+
 export const pageMessages = {
+  'replica-write-many': record({
+    type: fc.constant('replica-write-many' as const),
+    records: fc.array(record({ key, meta, value }), { maxLength: 3 }),
+  }),
+  'replica-write-many-reply': record({
+    type: fc.constant('replica-write-many-reply' as const),
+    outcomes: fc.array(recordOutcome, { maxLength: 3 }),
+  }),
   'restore-page': record({
     type: fc.constant('restore-page' as const),
     version,

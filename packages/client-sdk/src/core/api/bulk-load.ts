@@ -7,7 +7,7 @@ import { asKvError, KvError, type Outcome } from '../values/errors.ts';
 import { type Key, keyText, ownKey } from '../values/key.ts';
 import { wrongType } from '../values/option-names.ts';
 import type { SetOptions } from '../values/options.ts';
-import { asOneCall, asStep, isStreamFull } from './call-steps.ts';
+import { asOneCall, asStep, atOnceIn } from './call-steps.ts';
 import type { Keyspace } from './keyspace.ts';
 
 interface Failure {
@@ -44,6 +44,7 @@ async function load<Value, Input>(
   options: SetOptions,
 ): Promise<number> {
   const { signal } = options;
+  const atOnce = atOnceIn(keyspace);
   const failures: Failure[] = [];
   const stop = new AbortController();
   let [count, inFlight] = [0, 0];
@@ -88,7 +89,7 @@ async function load<Value, Input>(
     for await (const entry of source) {
       const [key, value] = checkedPair(entry);
       void write(ownKey(key), value, options);
-      while (isStreamFull(keyspace, inFlight)) await nextEnd();
+      while (inFlight >= atOnce()) await nextEnd();
       if (failures.length > 0) break;
     }
     wasStopped = source !== entries && stop.signal.aborted;

@@ -1,5 +1,5 @@
 /** Calls that consist of several calls of a keyspace. `close({ timeoutMs })` waits for such a call, and lets its steps begin. */
-import { concurrency } from '../operations/batch.ts';
+import { type AtOnce, concurrency } from '../operations/batch.ts';
 import { builtInClassOf } from '../values/mistakes.ts';
 import { checkOptions, optionNames } from '../values/option-names.ts';
 import { oneOfMany } from '../values/options.ts';
@@ -26,14 +26,13 @@ export function asOneCall<Result>(keyspace: object, run: () => Promise<Result>):
 
 /** Higher: fuller pages, which cost less for each key. Lower: fewer writes are in doubt after a failure. */
 export const maxPagedWrites = 256;
+/** The size of an answer is not known before it arrives, so a call has fewer reads in flight than writes. */
+export const maxPagedReads = 128;
 
-/** True if a stream of writes must wait for one to end. It exceeds the usual concurrency only while the client has spare room. */
-export function isStreamFull(keyspace: object, inFlight: number): boolean {
-  if (inFlight < concurrency) return false;
-  return (
-    inFlight >= maxPagedWrites ||
-    (Reflect.get(keyspace, stepsOfKeyspace) as Steps | undefined)?.hasSpareRoom?.() !== true
-  );
+/** Returns the limit of a call on many keys. It exceeds the usual concurrency only while the client has spare room. */
+export function atOnceIn(keyspace: object, maxPaged: number = maxPagedWrites): AtOnce {
+  const steps = Reflect.get(keyspace, stepsOfKeyspace) as Steps | undefined;
+  return () => (steps?.hasSpareRoom?.() === true ? maxPaged : concurrency);
 }
 
 export const stepOptions: object = { [isStep]: true };

@@ -4,7 +4,7 @@ import { asKvError, KvError } from '../values/errors.ts';
 import { encodePrefix, type Key, keyText, ownKey } from '../values/key.ts';
 import { wrongType } from '../values/option-names.ts';
 import { oneOfMany, type ReadOptions, type WriteOptions } from '../values/options.ts';
-import { asOneCall, asStep, isStreamFull } from './call-steps.ts';
+import { asOneCall, asStep, atOnceIn } from './call-steps.ts';
 import { checkSparesIndexes } from './indexed-collections.ts';
 import { type Keyspace, withoutSchema } from './keyspace.ts';
 
@@ -58,6 +58,7 @@ export async function deleteScanned(
   { options, maxInFlight, onDeleted }: Deleting = {},
 ): Promise<number> {
   const failures: { readonly key: Key; readonly error: KvError }[] = [];
+  const atOnce = atOnceIn(keyspace);
   let [deleted, inFlight] = [0, 0];
   let wake: (() => void) | undefined;
   const nextEnd = (): Promise<void> => new Promise((resolve) => (wake = resolve));
@@ -77,7 +78,7 @@ export async function deleteScanned(
     for await (const { key, context } of entries) {
       if (failures.length > 0) break;
       void deleteOne(key, context);
-      while (maxInFlight === undefined ? isStreamFull(keyspace, inFlight) : inFlight === maxInFlight) await nextEnd();
+      while (inFlight >= (maxInFlight ?? atOnce())) await nextEnd();
     }
   } catch (error) {
     while (inFlight > 0) await nextEnd();

@@ -47,7 +47,7 @@ import type { SiblingsEntry } from '../values/siblings.ts';
 import type { EncodedValue } from '../values/value.ts';
 import { AtomicChange } from './atomic-change.ts';
 import { getAtomically, type GetManyOptions } from './atomic-read.ts';
-import { asOneOfMany, asStep, stepsOfKeyspace } from './call-steps.ts';
+import { asOneOfMany, asStep, atOnceIn, maxPagedReads, stepsOfKeyspace } from './call-steps.ts';
 import { type ClusterView, PreparedCalls, viewForLocks } from './calls.ts';
 import type { KeyspaceOptions, UpdateOptions } from './keyspace-options.ts';
 
@@ -228,7 +228,7 @@ export class Keyspace<Value = unknown, Input = Value, ListedKey extends Key = Ke
     const ofEach = asOneOfMany(options);
     const outcomes = await (atomic
       ? getAtomically(this.#calls, this.#reader, keys, options)
-      : settleAll(keys, (key) => this.#toGet(key, ofEach)));
+      : settleAll(keys, (key) => this.#toGet(key, ofEach), atOnceIn(this, maxPagedReads)));
     return values ? resultsOf(outcomes, keys, false).map(valueIn) : outcomes;
   }
 
@@ -266,7 +266,12 @@ export class Keyspace<Value = unknown, Input = Value, ListedKey extends Key = Ke
     options: BatchOptions = {},
   ): Promise<Outcome<BatchResult<Value>>[]> {
     checkOptions(options);
-    return await settleAll(operations, (operation) => this.#toRun(operation, options), orderOf(operations));
+    return await settleAll(
+      operations,
+      (operation) => this.#toRun(operation, options),
+      atOnceIn(this, maxPagedReads),
+      orderOf(operations),
+    );
   }
 
   /**
@@ -352,7 +357,7 @@ export class Keyspace<Value = unknown, Input = Value, ListedKey extends Key = Ke
     copy: (item: Item, options: SetOptions) => CopiedWrite,
   ): Promise<WriteResult[]> {
     const ofEach = isAsync(items) ? asStep(options) : asOneOfMany(options);
-    const write = (): Promise<WriteResult[]> => writeAll(items, (item) => copy(item, ofEach));
+    const write = (): Promise<WriteResult[]> => writeAll(items, (item) => copy(item, ofEach), atOnceIn(this));
     return isAsync(items) ? this.#calls.asOneCall(write) : write();
   }
 

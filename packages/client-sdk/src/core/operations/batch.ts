@@ -40,10 +40,13 @@ export function checkedPair<Pair>(pair: Pair): Pair {
 }
 
 /**
- * The maximum number of operations of one batch that run at once. A higher value uses large clusters better, but keeps more memory in
+ * The maximum number of operations of one batch that run at once, unless they fill pages. A higher value uses large clusters better, but keeps more memory in
  * flight.
  */
 export const concurrency = 64;
+
+/** Returns how many operations of a call may be in flight now. */
+export type AtOnce = () => number;
 
 /**
  * Returns the outcomes of the operations, in their order. An unexpected error becomes the outcome of its
@@ -54,12 +57,13 @@ export const concurrency = 64;
 export async function settleAll<Item, Result>(
   items: readonly Item[],
   take: (item: Item) => () => Promise<Result>,
+  atOnce: AtOnce = () => concurrency,
   order?: readonly (KeyedOperation | undefined)[],
 ): Promise<Outcome<Result>[]> {
   checkArray(items);
   const runs = Array.from(items, (item) => taken(() => take(item)));
   const run = (index: number): Promise<Outcome<Result>> => settle(runs[index] as () => Promise<Result>);
-  return withCallersStack(await runInKeyOrder(order ?? runs.map(() => undefined), concurrency, run));
+  return withCallersStack(await runInKeyOrder(order ?? runs.map(() => undefined), atOnce, run));
 }
 
 /**
@@ -87,7 +91,11 @@ export interface CopiedWrite {
 }
 
 /** @throws KvError SOME_FAILED, and the errors of `items` */
-export async function writeAll<Item>(items: Many<Item>, copy: (item: Item) => CopiedWrite): Promise<WriteResult[]> {
+export async function writeAll<Item>(
+  items: Many<Item>,
+  copy: (item: Item) => CopiedWrite,
+  atOnce: AtOnce,
+): Promise<WriteResult[]> {
   const keys: Key[] = [];
   const noted = (item: Item): CopiedWrite['take'] => {
     const { key, take } = copy(item);
@@ -95,8 +103,8 @@ export async function writeAll<Item>(items: Many<Item>, copy: (item: Item) => Co
     return take;
   };
   const outcomes = isAsync(items)
-    ? await settleStream(items, noted, keys)
-    : await settleAll(copied(items, noted), (take) => take());
+    ? await settleStream(items, noted, keys, atOnce)
+    : await settleAll(copied(items, noted), (take) => take(), atOnce);
   return resultsOf(outcomes, keys, true);
 }
 
@@ -122,6 +130,7 @@ async function settleStream<Item, Result>(
   items: AsyncIterable<Item>,
   copy: (item: Item) => () => () => Promise<Result>,
   keys: readonly Key[],
+  atOnce: AtOnce,
 ): Promise<Outcome<Result>[]> {
   const all: Promise<Outcome<Result>>[] = [];
   let inFlight = 0;
@@ -134,7 +143,7 @@ async function settleStream<Item, Result>(
     for await (const item of items) {
       all.push(settle(taken(copy(item))).finally(ended));
       inFlight += 1;
-      if (inFlight === concurrency) await new Promise<void>((resolve) => (hasRoom = resolve));
+      while (inFlight >= atOnce()) await new Promise<void>((resolve) => (hasRoom = resolve));
     }
   } catch (error) {
     throw withWriteError(error, failureOf(await Promise.all(all), keys, true));

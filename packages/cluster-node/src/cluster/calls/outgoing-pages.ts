@@ -78,6 +78,8 @@ function fits({ envelope: { header, isAsked }, parts, bytes }: OpenPage, next: E
 }
 
 function bytesOf(message: PagedMessage): number {
+  if (message.type === 'replica-write-many')
+    return message.records.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
   if (message.type === 'register-query-reply') return bytesIn(message);
   return ('key' in message ? message.key.length : 0) + ('value' in message ? message.value.length : 0);
 }

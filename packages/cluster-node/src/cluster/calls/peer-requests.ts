@@ -126,9 +126,9 @@ export class PeerRequests {
     if (to === self) {
       const { keyspaceId, epoch, deadline, origin, isRepair = false } = request;
       const inbound = { from: undefined, keyspaceId, epoch, message, deadline, origin, isRepair };
-      return server.serve(inbound, (answer) => end(request, answer));
+      return server.serve(inbound, (answer) => endRequest(request, answer));
     }
-    const reason = isVacant(to) ? 'NO_MEMBER' : 'key' in message && this.isFull(to) ? busy : undefined;
+    const reason = isVacant(to) ? 'NO_MEMBER' : isAboutKeys(message) && this.isFull(to) ? busy : undefined;
     if (reason !== undefined) return request.failed('refused', reason);
     this.#sendRequest(request, message, this.#refusalLimitMs(request));
   }
@@ -165,7 +165,7 @@ export class PeerRequests {
     const operationId = this.#open.nextId();
     const sentAt = this.#parts.clock.monotonicMs();
     this.#open.add({ operationId, request, sentAt, isSpare: refuseAfterMs !== undefined });
-    if ('key' in message || message.type === 'attempt-query') this.#parts.responsiveness.asked(to);
+    if (isAboutKeys(message) || message.type === 'attempt-query') this.#parts.responsiveness.asked(to);
     const deadlineMs = Math.max(1, Math.ceil(deadline - headStartMs - sentAt));
     const isPaged = request.quorum?.isPaged;
     this.send(to, message, {
@@ -261,14 +261,14 @@ export class PeerRequests {
       refuseAfterMs,
     };
     const envelope = { to, header, isAsked, replies };
-    if (isPaged && origin?.traceparent === undefined && fitsMemberPage(message) && this.#readsPages(to))
+    if (isPaged && origin?.traceparent === undefined && fitsMemberPage(message) && this.readsPages(to))
       return this.#pages.add(envelope, message);
     this.#pages.flush(to);
     this.#sendFrame(envelope, message, origin?.traceparent);
   }
 
   /** After a lost link, the member may have come back on an older release. */
-  #readsPages(member: string): boolean {
+  readsPages(member: string): boolean {
     const { handshake, responsiveness } = this.#parts;
     return handshake.knowsRelease(member, pagesRelease) && !responsiveness.hasLostLink(member);
   }
@@ -293,7 +293,8 @@ export class PeerRequests {
     // The owner that was expected to answer in place of this member may have failed meanwhile.
     const isRefusedAsSpare = open.isSpare === true && answer.type === 'error' && answer.code === busy;
     if (isRefusedAsSpare && this.#refusalLimitMs(request) === undefined) this.ask(request);
-    else if (answer.type === 'error' || this.#parts.server.isReplyTo(request.message, answer)) end(request, answer);
+    else if (answer.type === 'error' || this.#parts.server.isReplyTo(request.message, answer))
+      endRequest(request, answer);
     else request.failed('unreachable', 'MALFORMED');
     return true;
   }
@@ -311,7 +312,7 @@ export class PeerRequests {
    */
   memberRestarted(member: string): void {
     const waitsInVain = ({ request: { to, message } }: OpenRequest): boolean =>
-      to === member && !('key' in message) && !message.type.startsWith('gossip-');
+      to === member && !isAboutKeys(message) && !message.type.startsWith('gossip-');
     this.#end(waitsInVain, 'LINK_LOST');
   }
 
@@ -333,7 +334,7 @@ export class PeerRequests {
     const { links, options, responsiveness } = this.#parts;
     const [owing, pinged] = [new Set<string>(), new Set<string>()];
     for (const { request } of this.#open.all()) {
-      if ('key' in request.message) owing.add(request.to);
+      if (isAboutKeys(request.message)) owing.add(request.to);
       else if (request.message.type === 'ping') pinged.add(request.to);
     }
     for (const to of owing) {
@@ -390,7 +391,12 @@ function asRetry(request: PeerRequest): PeerRequest {
   };
 }
 
-function end(request: PeerRequest, answer: Message): void {
+function isAboutKeys(message: Message): boolean {
+  return 'key' in message || message.type === 'replica-write-many';
+}
+
+/** Passes a member's answer to its request. */
+export function endRequest(request: PeerRequest, answer: Message): void {
   if (answer.type === 'error') request.failed(refusals.has(answer.code) ? 'refused' : 'unreachable', answer.code);
   else request.answered(answer as AnswerTo<Question>);
 }

@@ -6,7 +6,6 @@
 import { compareKeys } from '@kv/anti-entropy';
 import type { ReadOperation, Receipt, Version } from '@kv/quorum';
 import type { HeldKey } from '@kv/wire';
-import { maxPageParts } from '@kv/wire/internal';
 import { countStoredRead } from '../../base/count-requests.ts';
 import type { HeldRecord, StoredRecord } from '../../base/record.ts';
 import { lateBatchMs, takesBatchedReads } from '../../cluster/calls/usable-owners.ts';
@@ -16,6 +15,8 @@ import { quickestFirst, type RequestPlan } from '../request/request-plan.ts';
 import type { ReadContext, ReadDone } from '../request/shared-gets.ts';
 import { OwnRead } from './own-read.ts';
 import { PlainRead } from './plain-read.ts';
+import { type Group, QuorumGroups } from './quorum-groups.ts';
+import { receiptWith } from './shared-receipt.ts';
 
 interface Get {
   readonly context: ReadContext;
@@ -32,8 +33,7 @@ const timeoutShare = 1 / 4;
 
 export class AgreedReads {
   readonly #dependencies: CoordinatorDependencies;
-  /** The gets that have arrived since the last microtask, grouped by their quorum. */
-  #groups: [Get, ...Get[]][] = [];
+  readonly #groups = new QuorumGroups<Get>((gets) => this.#begin(gets));
 
   constructor(dependencies: CoordinatorDependencies) {
     this.#dependencies = dependencies;
@@ -44,20 +44,11 @@ export class AgreedReads {
     const { plan, origin } = context;
     if (plan.isPaged !== true || plan.needed < 2 || origin?.traceparent !== undefined) return false;
     if (!plan.replicas.includes(this.#dependencies.self)) return false;
-    if (this.#groups.length === 0) void Promise.resolve().then(() => this.#beginAll());
-    const group = this.#groups.findLast(([first]) => hasSameQuorum(first.context, context));
-    if (group === undefined || group.length === maxPageParts) this.#groups.push([{ context, done }]);
-    else group.push({ context, done });
+    this.#groups.add({ context, done }, plan.recordKey.key.length);
     return true;
   }
 
-  #beginAll(): void {
-    const groups = this.#groups;
-    this.#groups = [];
-    for (const group of groups) this.#begin(group);
-  }
-
-  #begin(gets: readonly [Get, ...Get[]]): void {
+  #begin(gets: Group<Get>): void {
     const quorum = gets.length > 1 ? this.#quorumOf(gets[0].context.plan) : undefined;
     if (quorum === undefined) return gets.forEach((get) => this.#readAlone(get));
     const found: HeldGet[] = [];
@@ -128,7 +119,6 @@ export class AgreedReads {
   ): void {
     const { clock, hedges, self } = this.#dependencies;
     const now = clock.monotonicMs();
-    // The receipts of all agreed keys differ only in the version.
     let model: Receipt | undefined;
     const receiptOf = (held: HeldRecord): Receipt | undefined => {
       machine.receive(self, held, askedAt);
@@ -144,10 +134,7 @@ export class AgreedReads {
         continue;
       }
       const { version, value } = held;
-      const replicas = shared.replicas.map((answer) =>
-        answer.version === undefined ? answer : { ...answer, version },
-      );
-      const result = { outcome: 'found', version, value, receipt: { ...shared, replicas } } as const;
+      const result = { outcome: 'found', version, value, receipt: receiptWith(shared, version) } as const;
       hedges.earn();
       countStoredRead(this.#dependencies, context, result, now - context.startedAt, context.origin);
       get.done(result, context.nowMs);
@@ -161,12 +148,4 @@ export class AgreedReads {
 
 function hasMeta(record: HeldKey | undefined, meta: Uint8Array): boolean {
   return record !== undefined && compareKeys(record.meta, meta) === 0;
-}
-
-/** The owners that are down are the same too, because both plans were made in the same turn. */
-function hasSameQuorum({ plan: a, keyspaceId, origin }: ReadContext, other: ReadContext): boolean {
-  const { plan: b } = other;
-  const isSameCall = keyspaceId === other.keyspaceId && origin?.tenant === other.origin?.tenant && a.epoch === b.epoch;
-  if (!isSameCall || a.needed !== b.needed || a.receiver !== b.receiver) return false;
-  return a.replicas.length === b.replicas.length && a.replicas.every((owner) => b.replicas.includes(owner));
 }

@@ -1,14 +1,8 @@
 /** Validates a page of a restore, and turns it into records. It refuses every record that a get could not read. */
 import { compareKeys } from '@kv/anti-entropy';
 import { type Codec, noCodec } from '@kv/lsm-storage/core';
-import { encodeRecordMeta, maxFrameBytes, type TopologyKeyspace } from '@kv/wire';
-import {
-  maxPageRawBytes,
-  type PageRecord,
-  type ReplicaPageRecord,
-  type RestorePage,
-  valueCodecs,
-} from '@kv/wire/internal';
+import { encodeRecordMeta, type TopologyKeyspace } from '@kv/wire';
+import { maxPageRawBytes, type PageRecord, type KeyRecord, type RestorePage, valueCodecs } from '@kv/wire/internal';
 import { RequestError } from '../../base/errors.ts';
 import { kindOf } from '../../base/keyspace-kind.ts';
 import { packValue } from '../../base/record.ts';
@@ -16,9 +10,6 @@ import { maxDeadlineMs } from '../../base/time-to-live.ts';
 import { isRestoring } from '../../cluster/topology/restoring-name.ts';
 import type { CoordinatorDependencies } from '../request/dependencies.ts';
 import { checkContentType, checkKey } from '../request/request-checks.ts';
-
-/** The rest of a frame is reserved for its header, the routing key, and the length fields of the records. */
-const maxReplicaPageBytes = maxFrameBytes - 64 * 1024;
 
 /**
  * Returns the records as puts of the same values would store them, except that a compressed value is not compressed again.
@@ -28,14 +19,14 @@ export function recordsOfPage(
   { codec, options }: Pick<CoordinatorDependencies, 'codec' | 'options'>,
   { version, records }: Pick<RestorePage, 'version' | 'records'>,
   keyspace: TopologyKeyspace,
-): ReplicaPageRecord[] {
+): KeyRecord[] {
   if (!isRestoring(keyspace) || kindOf(keyspace) !== 'plain') {
     const allowed = 'only a last-write-wins keyspace that is being restored takes pages';
     throw new RequestError('NOT_SUPPORTED', `${allowed}, and ${keyspace.name} is not such a keyspace`);
   }
   checkLimits(records, options.maxValueBytes);
   const scratch = new Uint8Array(Math.max(...records.map(({ rawLength }) => rawLength)));
-  const replicaRecords = records.map((record) => {
+  return records.map((record) => {
     const { key, contentType, rawLength, value } = record;
     const plain = plainValueOf(record, codec, scratch);
     const stored =
@@ -48,19 +39,6 @@ export function recordsOfPage(
     const meta = encodeRecordMeta({ kind: 'value', version, codec: stored.codec, rawLength, contentType, deadline });
     return { key, meta, value: stored.bytes };
   });
-  checkFitsFrame(replicaRecords);
-  return replicaRecords;
-}
-
-/**
- * A page grows when it is decompressed for a keyspace without compression. If this throws, the restore writes the values one by
- * one.
- */
-function checkFitsFrame(records: readonly ReplicaPageRecord[]): void {
-  const bytes = records.reduce((sum, { key, meta, value }) => sum + key.length + meta.length + value.length, 0);
-  if (bytes <= maxReplicaPageBytes) return;
-  const limit = `the records of a page must not exceed ${maxReplicaPageBytes} bytes as the owners store them`;
-  throw new RequestError('NOT_SUPPORTED', `${limit}, got ${bytes}: send smaller pages`);
 }
 
 function checkLimits(records: readonly PageRecord[], maxValueBytes: number): void {

@@ -1,12 +1,12 @@
 import { setImmediate } from 'node:timers/promises';
 import type { Codec } from '@kv/lsm-storage/core';
-import { decodeFrame, type Message } from '@kv/wire';
+import { decodeFrame, encodeFrame, encodeRecordMeta, type Message } from '@kv/wire';
 import { maxPageRawBytes, type PageRecord } from '@kv/wire/internal';
-import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
+import { Handshake } from '../../cluster/calls/handshake.ts';
 import { askAsClient } from '../../testing/test-client.ts';
 import { TestCluster, type TestClusterSettings } from '../../testing/test-cluster.ts';
 import type { TestMember } from '../../testing/test-member.ts';
-import { withholdHello } from '../../testing/withhold-hello.ts';
 
 const keyspace = 'restoring.1.00000000';
 const bytesOf = (text: string): Uint8Array => new TextEncoder().encode(text);
@@ -36,7 +36,10 @@ async function startCluster(settings: Partial<TestClusterSettings> = {}, more = 
   await cluster.elapse(1000);
   const [first, second, third] = cluster.members as [TestMember, TestMember, TestMember];
   const sent: string[] = [];
-  cluster.tap(({ type }) => void (/^(replica-page|(replica|hint|relayed)-write)$/.test(type) && sent.push(type)));
+  cluster.tap(
+    ({ type }) =>
+      void (/^(member-page|replica-write-many|(replica|hint|relayed)-write)$/.test(type) && sent.push(type)),
+  );
   const send = async (page: readonly PageRecord[], keyspaceId = 2): Promise<Message> => {
     const version = { ms: cluster.time.wallMs(), counter: 0, actor: 'a'.repeat(32) };
     const message = { type: 'restore-page', version, records: page } as const;
@@ -68,7 +71,7 @@ describe('a page of restored records', () => {
     sent.length = 0;
     expect(await send([...records, packed('{a}4', empty)])).toMatchObject(applied);
     await cluster.elapse(6000);
-    expect(sent).toEqual(['replica-page', 'replica-page']);
+    expect(sent).toEqual(['replica-write-many', 'replica-write-many']);
     expect(first.node!.counters.writesApplied - before).toBe(4);
     expect(await get('{a}3')).toMatchObject(found);
     expect(await get('{a}4')).toMatchObject({ value: bytesOf(''), contentType: 'a/b', deadline });
@@ -119,17 +122,18 @@ it.each([{ mode: 'strong' }, { conflict: 'siblings' }])('a keyspace with %o refu
 it('a keyspace without compression stores the values of a page uncompressed', async () => {
   const { cluster, send } = await ownCluster({}, { compressed: false });
   const values: Uint8Array[] = [];
-  cluster.tap((message) => void (message.type === 'replica-page' && values.push(message.records[0]!.value.slice())));
+  cluster.tap(
+    (message) => void (message.type === 'replica-write-many' && values.push(message.records[0]!.value.slice())),
+  );
   await send([records[0]!, packed('{a}2', { value: Uint8Array.of(98, 3) })]);
   expect(values).toEqual([bytesOf('aaa'), bytesOf('aaa')]);
 });
 
-it('recordsOfPage refuses a page that would outgrow a frame in a keyspace without compression', async () => {
+it('a page that would outgrow a frame in a keyspace without compression is split', async () => {
   const expanding: Codec = { ...codec, decompress: (_, into) => into.length };
-  const { sent, send } = await ownCluster({ codec: expanding }, { compressed: false });
+  const { send } = await ownCluster({ codec: expanding }, { compressed: false });
   const page = [...'1234'].map((key) => packed(`{a}${key}`, { rawLength: maxPageRawBytes / 4 }));
-  expect(await send(page)).toMatchObject({ type: 'error', code: 'NOT_SUPPORTED' });
-  expect(sent).toEqual([]);
+  expect(await send(page)).toMatchObject(applied);
 });
 
 it('a page is not acknowledged while only one owner has it', async () => {
@@ -141,7 +145,7 @@ it('a page is not acknowledged while only one owner has it', async () => {
 it('an owner that misses a page gets its records as hints', async () => {
   const { cluster, third, send } = await ownCluster();
   third.intercept = (frame, from) => {
-    if (decodeFrame(frame).message.type !== 'replica-page') third.node?.receive(from, frame);
+    if (decodeFrame(frame).message.type !== 'replica-write-many') third.node?.receive(from, frame);
   };
   expect(await send(records)).toMatchObject(applied);
   expect(third.node!.counters.replicaWrites).toBe(0);
@@ -149,12 +153,28 @@ it('an owner that misses a page gets its records as hints', async () => {
   expect(third.node!.counters.replicaWrites).toBe(records.length);
 });
 
-it('a page becomes single writes if an owner has not said hello', async () => {
+it('a page becomes single writes if an owner runs 0.12.0', async () => {
   const { third, sent, send, get } = await ownCluster();
-  withholdHello(third);
+  using _ = vi
+    .spyOn(Handshake.prototype, 'knowsRelease')
+    .mockImplementation((member, release) => member !== third.id || release <= 12);
   expect(await send(records)).toMatchObject(applied);
-  expect(sent).toEqual(new Array(6).fill('replica-write'));
+  expect(sent.filter((type) => type !== 'member-page')).toEqual(new Array(3).fill('replica-write'));
   expect(await get('{a}2', third)).toMatchObject(found);
+});
+
+it('an owner stores the page of a coordinator of 0.12.0', async () => {
+  const { cluster, first, second, third, get } = await ownCluster();
+  const version = { ms: cluster.time.wallMs(), counter: 0, actor: 'a'.repeat(32) };
+  const meta = encodeRecordMeta({ kind: 'value', version, codec: 0, rawLength: 3, contentType: 'text/plain' });
+  const { key } = records[0]!;
+  const { topology } = second.node!;
+  const stored = records.map((record) => ({ key: record.key, meta, value: bytesOf('aaa') }));
+  const header = { operationId: 0, epoch: topology.epoch, keyspaceId: 2, deadlineMs: 0, stamp: version };
+  const message = { type: 'replica-page', partition: topology.partitionOf(key), key, records: stored } as const;
+  for (const { node } of [second, third]) node!.receive(first.id, encodeFrame(header, message));
+  await cluster.elapse(100);
+  expect(await get('{a}3', second)).toMatchObject(found);
 });
 
 it('the records of a page cross the link to another data centre once', async () => {

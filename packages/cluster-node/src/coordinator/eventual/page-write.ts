@@ -1,161 +1,165 @@
 /**
- * Writes the records of one partition to all its owners, in one message each. This is only the path for healthy owners. If one
- * fails or is late, each record is repeated as a {@link PlainWrite} of the same version, which replans, uses fallbacks and stores hints.
+ * The fast path for the writes of a page in a last-write-wins keyspace. Keys with the same owners share one message to each owner, and one
+ * state machine, as long as each owner applies them in time.
+ *
+ * After any other event, a key continues as a {@link PlainWrite}. That write takes its first replies from the page, and does not repeat
+ * its messages. So its outcome, its hints and its new plans are those of a single write.
  */
-import type { Version, WriteEffect, WriteOperation } from '@kv/quorum';
-import type { ReplicaPage, ReplicaPageRecord } from '@kv/wire/internal';
-import { RequestError } from '../../base/errors.ts';
+import type { WriteEffect, WriteOperation } from '@kv/quorum';
+import type { Refusal, ReplicaWriteReply, Sleeper } from '@kv/wire';
+import type { RecordOutcome } from '@kv/wire/internal';
+import { refusal } from '../../base/refusals.ts';
 import type { PutResult } from '../../base/requests.ts';
-import type { PeerFailure } from '../../cluster/calls/peer-requests.ts';
-import { lookAgainMs } from '../../cluster/calls/responsiveness.ts';
+import { endRequest, type PeerFailure } from '../../cluster/calls/peer-requests.ts';
 import type { CoordinatorDependencies } from '../request/dependencies.ts';
-import { type Answer, type ReplicaCall, type RequestContext, RequestDriver } from '../request/request-driver.ts';
+import type { ReplicaCall, RequestContext } from '../request/request-driver.ts';
 import type { RequestPlan } from '../request/request-plan.ts';
-import { PlainWrite, unknownIfRejected } from './plain-write.ts';
-import { slowOwnerWaits } from './replaceable-owners.ts';
+import { PlainWrite, type WrittenRecord } from './plain-write.ts';
+import type { Group } from './quorum-groups.ts';
+import { receiptWith } from './shared-receipt.ts';
 
-export interface WrittenPage {
-  readonly version: Version;
-  /** At least one record. The request context belongs to the first record. */
-  readonly records: readonly ReplicaPageRecord[];
-  /** Plans the write of a key with the current topology. @throws RequestError if the keyspace is gone */
-  readonly planOf: (key: Uint8Array) => RequestPlan;
+export interface KeyWrite {
+  readonly context: RequestContext<RequestPlan>;
+  readonly write: WrittenRecord;
+  readonly done: (result: PutResult) => void;
 }
 
-export class PageWrite extends RequestDriver<WriteEffect, PutResult> {
-  protected machine!: WriteOperation;
-  readonly #page: WrittenPage;
-  readonly #message: ReplicaPage;
-  /** The number of owners that were sent the page and have not refused it. */
-  #mayStore = 0;
-  #isRepeated = false;
+/** How the message to one owner has ended. */
+type Ending =
+  { readonly outcomes: readonly RecordOutcome[] } | { readonly failure: PeerFailure; readonly reason: string };
 
-  constructor(
-    dependencies: CoordinatorDependencies,
-    requestContext: RequestContext<RequestPlan>,
-    page: WrittenPage,
-    done: (result: PutResult) => void,
-  ) {
-    super(dependencies, requestContext, done);
-    const { partition, key } = requestContext.plan.recordKey;
-    this.#page = page;
-    this.#message = { type: 'replica-page', partition, key, records: page.records };
+/**
+ * True if a write with this plan may share a message. Hints and relays concern single keys, and the receiver of a range may hold a
+ * write, which would delay the other keys.
+ */
+export function mayShareWrite({ plan, origin }: RequestContext<RequestPlan>): boolean {
+  const { isPaged, down, others, receiver, remoteGroups, replicas, needed } = plan;
+  if (isPaged !== true || origin?.traceparent !== undefined || receiver !== undefined) return false;
+  const isRelayed = remoteGroups?.some((owners) => owners.length > 1) === true;
+  return !isRelayed && !down?.length && !others?.length && needed <= replicas.length;
+}
+
+export function writeTogether(dependencies: CoordinatorDependencies, keys: Group<KeyWrite>): void {
+  const { peers, self } = dependencies;
+  const readsPages = (owner: string): boolean => owner === self || peers.readsPages(owner);
+  if (keys.length > 1 && keys[0].context.plan.replicas.every(readsPages)) new PageWrite(dependencies, keys).start();
+  else for (const { context, write, done } of keys) new PlainWrite(dependencies, context, write, done).start();
+}
+
+class PageWrite implements Sleeper {
+  operationId = 0;
+  readonly wakesAt: number;
+  readonly #dependencies: CoordinatorDependencies;
+  readonly #keys: Group<KeyWrite>;
+  readonly #begunAt: number;
+  /** Stands for each key that has not continued alone. */
+  readonly #machine: WriteOperation;
+  readonly #endings = new Map<string, Ending>();
+  /** The keys that have continued alone, by their index. */
+  readonly #alone = new Map<number, ContinuedWrite>();
+
+  constructor(dependencies: CoordinatorDependencies, keys: Group<KeyWrite>) {
+    const { clock, options, strategies } = dependencies;
+    const [{ context, write }] = keys;
+    this.#dependencies = dependencies;
+    this.#keys = keys;
+    this.#begunAt = clock.monotonicMs();
+    this.#machine = strategies.writeOperation(context.plan, write.version, this.#begunAt);
+    this.wakesAt = Math.min(this.#begunAt + options.hintAfterMs, ...keys.map((key) => key.context.deadline));
   }
 
-  protected begin(now: number): readonly WriteEffect[] {
-    const { strategies, options } = this.dependencies;
-    const { replicas, needed, epoch } = this.plan;
-    this.machine = strategies.writeOperation({ replicas, needed, epoch }, this.#page.version, now);
-    this.lateAt = now + options.hintAfterMs;
-    return this.#takesPages() ? this.machine.start() : this.#repeatSingly();
-  }
-
-  /**
-   * True if the page can be sent whole. Pages are not relayed, so a page would cross the link to another data centre once for
-   * each owner there. Single writes cross it only once.
-   */
-  #takesPages(): boolean {
-    const { handshake, options, peers, responsiveness } = this.dependencies;
-    const { replicas, needed, down = [], remoteGroups = [] } = this.plan;
-    const takesPage = (owner: string): boolean =>
-      handshake.hasGreeted(owner) && !peers.isFull(owner) && !responsiveness.isOverdue(owner, options.hintAfterMs);
-    const isRelayed = remoteGroups.some((owners) => owners.length > 1);
-    return needed <= replicas.length && down.length === 0 && !isRelayed && replicas.every(takesPage);
-  }
-
-  protected override get isDone(): boolean {
-    return this.#isRepeated || this.machine.over;
-  }
-
-  protected execute(effect: WriteEffect): void {
-    if (this.#isRepeated) return;
-    if (effect.type === 'send') {
-      this.#mayStore += 1;
-      this.ask(effect.to, this.#message);
-    } else if (effect.type === 'answer') {
-      this.isAcknowledged = effect.result.outcome === 'applied';
-      this.done(effect.result);
+  start(): void {
+    const { alarm, peers } = this.#dependencies;
+    const { keyspaceId, plan, origin } = this.#keys[0].context;
+    const deadline = Math.max(...this.#keys.map(({ context }) => context.deadline));
+    const records = this.#keys.map(({ context, write: { record } }) => {
+      return { key: context.plan.recordKey.key, meta: record.meta, value: record.value };
+    });
+    const message = { type: 'replica-write-many', records } as const;
+    alarm.add(this);
+    for (const effect of this.#machine.start()) {
+      if (effect.type !== 'send') throw new TypeError('a page must start with the messages to its owners');
+      const { to } = effect;
+      const failed = (failure: PeerFailure, reason: string): void => this.#ended(to, { failure, reason });
+      peers.ask({
+        ...{ to, message, keyspaceId, epoch: plan.epoch, deadline, origin, quorum: plan, failed },
+        answered: (reply) =>
+          reply.outcomes.length === records.length ? this.#ended(to, reply) : failed('unreachable', 'MALFORMED'),
+      });
     }
   }
 
-  protected onReply({ to }: ReplicaCall, answer: Answer, now: number): readonly WriteEffect[] {
-    return answer.type === 'replica-write-reply' ? this.machine.acknowledge(to, answer.version, now) : [];
+  /** An owner is late, or a key's deadline has passed. */
+  wake(): void {
+    this.#cancelAlarm();
+    for (const index of this.#keys.keys()) if (!this.#alone.has(index)) this.#continueAlone(index);
   }
 
-  /** A page is never planned again, because its records may be in several partitions by now. */
-  override failed(_call: ReplicaCall, failure: PeerFailure): void {
-    if (failure === 'refused') this.#mayStore -= 1;
-    if (!this.isDone) this.run(this.onFailure());
-  }
-
-  protected onFailure(): readonly WriteEffect[] {
-    return this.#repeatSingly();
-  }
-
-  /**
-   * Repeats the page as single writes if owners are late. Once a quorum has the page, the late owners get hints instead,
-   * because single writes would only add to their load.
-   */
-  override wake(now: number): void {
-    const { options, responsiveness } = this.dependencies;
-    const { startedAt, deadline } = this.requestContext;
-    const { awaited } = this.machine;
-    const isSilent = (owner: string): boolean => responsiveness.isSilent(owner, options.hintAfterMs);
-    const isBusy = (owner: string): boolean => !isSilent(owner) && responsiveness.loadWith(owner) !== 'calm';
-    const isOverdue = now >= startedAt + slowOwnerWaits * options.hintAfterMs && !awaited.some(isBusy);
-    if (this.isAcknowledged && (now >= deadline || isOverdue)) this.run(this.#repeatSingly(awaited));
-    else if (!this.isAcknowledged && (now >= deadline || awaited.some(isSilent))) this.run(this.#repeatSingly());
-    this.lateAt = now + (this.isAcknowledged ? options.hintAfterMs : lookAgainMs);
-    this.wakesAt = this.nextWakeAt();
-  }
-
-  /** @param late the owners that get hints at once */
-  #repeatSingly(late: readonly string[] = []): readonly WriteEffect[] {
-    const { version, records, planOf } = this.#page;
-    const { requestContext, isAcknowledged } = this;
-    if (!isAcknowledged && this.now() >= requestContext.deadline) return this.machine.expire();
-    this.#isRepeated = true;
-    const ended = allEnded(
-      records.length,
-      (result) => isAcknowledged || this.done(this.#mayStore > 0 ? unknownIfRejected(result) : result),
-      (error) => isAcknowledged || requestContext.refused?.(error),
-    );
-    const ownDeadline = this.now() + this.dependencies.options.requestTimeoutMs;
-    const deadline = isAcknowledged ? ownDeadline : requestContext.deadline;
-    try {
-      for (const record of records) {
-        const planAgain = (): RequestPlan => planOf(record.key);
-        const planned = planAgain();
-        const down = planned.replicas.filter((owner) => late.includes(owner) || planned.down?.includes(owner));
-        const context = { ...requestContext, plan: { ...planned, down }, planAgain, deadline, refused: ended.refused };
-        new PlainWrite(this.dependencies, context, { version, record }, ended.done).start();
-      }
-    } catch (error) {
-      if (!(error instanceof RequestError)) throw error;
-      ended.refused(error);
+  #ended(owner: string, ending: Ending): void {
+    const { clock } = this.#dependencies;
+    const [{ context, write }] = this.#keys;
+    this.#endings.set(owner, ending);
+    if (this.#endings.size === context.plan.replicas.length) this.#cancelAlarm();
+    for (const index of this.#keys.keys()) {
+      const alone = this.#alone.get(index);
+      if (alone !== undefined) alone.pass(owner, ending, index);
+      else if (!('outcomes' in ending) || ending.outcomes[index]?.outcome !== 'applied') this.#continueAlone(index);
     }
-    return [];
+    for (const effect of this.#machine.acknowledge(owner, write.version, clock.monotonicMs())) this.#answer(effect);
+  }
+
+  #cancelAlarm(): void {
+    if (this.operationId !== 0) this.#dependencies.alarm.delete(this);
+    this.operationId = 0;
+  }
+
+  #answer(effect: WriteEffect): void {
+    if (effect.type !== 'answer') return;
+    const { outcome, certain, receipt } = effect.result;
+    for (const [index, { write, done }] of this.#keys.entries()) {
+      const { version } = write;
+      if (!this.#alone.has(index)) done({ outcome, version, certain, receipt: receiptWith(receipt, version) });
+    }
+  }
+
+  #continueAlone(index: number): void {
+    const key = this.#keys[index] as KeyWrite;
+    const done = this.#machine.answered ? (): void => undefined : key.done;
+    const alone = new ContinuedWrite(this.#dependencies, { ...key, done }, this.#begunAt);
+    this.#alone.set(index, alone);
+    alone.start();
+    for (const [owner, ending] of this.#endings) alone.pass(owner, ending, index);
   }
 }
 
-/** Joins the callbacks of several writes. It calls `done` with the worst result of all, or `refused` with the first error. */
-export function allEnded(
-  count: number,
-  done: (result: PutResult) => void,
-  refused: (error: RequestError) => void,
-): { readonly done: (result: PutResult) => void; readonly refused: (error: RequestError) => void } {
-  const results: PutResult[] = [];
-  let isRefused = false;
-  return {
-    done(result) {
-      if (results.push(result) < count || isRefused) return;
-      const failed = results.find(({ outcome }) => outcome === 'unknown' || outcome === 'rejected');
-      if (failed === undefined) done(result);
-      else done(results.every(({ outcome }) => outcome === 'rejected') ? failed : unknownIfRejected(failed));
-    },
-    refused(error) {
-      if (!isRefused) refused(error);
-      isRefused = true;
-    },
-  };
+/** A write whose first messages have left in a page. */
+class ContinuedWrite extends PlainWrite {
+  readonly #pageBegunAt: number;
+  readonly #callsInPage = new Map<string, ReplicaCall>();
+
+  constructor(dependencies: CoordinatorDependencies, { context, write, done }: KeyWrite, pageBegunAt: number) {
+    super(dependencies, context, write, done);
+    this.#pageBegunAt = pageBegunAt;
+  }
+
+  /** @param index the place of this write in the page */
+  pass(owner: string, ending: Ending, index: number): void {
+    const call = this.#callsInPage.get(owner) as ReplicaCall;
+    if ('failure' in ending) call.failed(ending.failure, ending.reason);
+    else endRequest(call, this.#replyOf(ending.outcomes[index] as RecordOutcome));
+  }
+
+  #replyOf(told: RecordOutcome): ReplicaWriteReply | Refusal {
+    if (told.outcome === 'error') return refusal(told.code);
+    return { type: 'replica-write-reply', version: this.version, ...told };
+  }
+
+  protected override begin(now: number): readonly WriteEffect[] {
+    return super.begin(this.attempt === 0 ? this.#pageBegunAt : now);
+  }
+
+  protected override send(call: ReplicaCall): void {
+    if (this.attempt === 0 && call.message === this.message) this.#callsInPage.set(call.to, call);
+    else super.send(call);
+  }
 }

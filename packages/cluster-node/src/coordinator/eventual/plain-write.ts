@@ -113,7 +113,8 @@ export class PlainWrite extends RequestDriver<WriteEffect, PutResult> {
     const groups = remoteGroups.map((owners) => owners.filter(isSent));
     for (const owners of groups) {
       const calls = owners.map((owner) => new ReplicaCall(this, owner, this.message));
-      this.dependencies.peers.askViaRelay(calls, this.message, this.isAwaited);
+      if (calls.length > 1) this.dependencies.peers.askViaRelay(calls, this.message, this.isAwaited);
+      else for (const call of calls) this.send(call);
     }
     return effects.filter((effect) => effect.type !== 'send' || !groups.some((owners) => owners.includes(effect.to)));
   }

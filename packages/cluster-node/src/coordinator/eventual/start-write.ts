@@ -1,5 +1,6 @@
 /**
- * Starts a write in a last-write-wins keyspace, and counts its outcome. Usually this is a single {@link PlainWrite}.
+ * Starts a write in a last-write-wins keyspace, and counts its outcome. Usually this is a single {@link PlainWrite}, or a part
+ * of a page (page-write.ts).
  *
  * At a per-data-centre level the write first runs in one data centre alone, so a rejected write is stored nowhere.
  * Otherwise it then goes to the other data centres. Only `each-quorum` waits for them.
@@ -12,11 +13,13 @@ import type { PutResult } from '../../base/requests.ts';
 import type { CoordinatorDependencies } from '../request/dependencies.ts';
 import type { RequestContext } from '../request/request-driver.ts';
 import { knownKeyspace, maxAnswers, type PartitionPlans, type RequestPlan } from '../request/request-plan.ts';
+import { type KeyWrite, mayShareWrite } from './page-write.ts';
 import { PlainWrite, unknownIfRejected, type WrittenRecord } from './plain-write.ts';
+import type { QuorumGroups } from './quorum-groups.ts';
 
 export function startWrite(
   dependencies: CoordinatorDependencies,
-  plans: PartitionPlans,
+  { plans, pages }: { readonly plans: PartitionPlans; readonly pages: QuorumGroups<KeyWrite> },
   { requestContext, write }: { readonly requestContext: RequestContext<RequestPlan>; readonly write: WrittenRecord },
   done: (result: PutResult) => void,
 ): void {
@@ -31,6 +34,10 @@ export function startWrite(
     countAnswer(dependencies, writeCounters[result.outcome], dependencies.clock.monotonicMs() - startedAt, request);
     done(result);
   };
+  if (mayShareWrite(requestContext)) {
+    const bytes = requestContext.plan.recordKey.key.length + write.record.value.length;
+    return pages.add({ context: requestContext, write, done: finish }, bytes);
+  }
   const first: PlainWrite = new PlainWrite(dependencies, requestContext, write, (result) => {
     const { others = [], inEach = false, keyspace } = first.plan;
     const isKnown = dependencies.topology().keyspaceById(keyspace.id) !== undefined;

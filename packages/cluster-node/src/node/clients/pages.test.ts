@@ -1,10 +1,11 @@
 /** A client's page reaches each replica in one message, and each of its keys keeps its own outcome. */
 import { setImmediate } from 'node:timers/promises';
 import { zeroStamp } from '@kv/quorum';
-import { decodeFrame, encodeFrame, type Message } from '@kv/wire';
+import { decodeFrame, encodeFrame, type Message, type WriteReply } from '@kv/wire';
 import type { Page } from '@kv/wire/internal';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { Handshake } from '../../cluster/calls/handshake.ts';
+import { Replica } from '../../replica/replica.ts';
 import { TestCluster } from '../../testing/test-cluster.ts';
 import type { TestMember } from '../../testing/test-member.ts';
 import type { ClusterNode } from '../cluster-node.ts';
@@ -68,8 +69,18 @@ describe('a page of a client', () => {
   it('of writes takes one message to each replica, and one back', async () => {
     const { node, sent, send } = shared;
     expect(await send(keys.map((key) => put(key)))).toMatchObject(keys.map(() => applied));
-    expect(sent).toEqual(new Array(4).fill('member-page'));
+    expect(sent.toSorted()).toEqual(['', '', '-reply', '-reply'].map((end) => `replica-write-many${end}`));
     expect(node.admission.heldBytes).toBe(0);
+  });
+
+  it('of writes has the receipts of single writes', async () => {
+    const [, paged] = await shared.send([put('a'), put('b')]);
+    const [single] = await shared.send([put('b')]);
+    for (const reply of [paged, single] as WriteReply[]) {
+      const durable = reply.receipt.replicas.filter(({ answer }) => answer === 'applied');
+      expect(reply).toMatchObject({ certain: true, receipt: { mode: 'strict', needed: 2, got: 2 } });
+      expect(durable.map(({ version }) => version)).toEqual([reply.version, reply.version]);
+    }
   });
 
   it('of gets takes one message, and has the receipts of single gets', async () => {
@@ -144,6 +155,28 @@ it.each(['second', 'third'] as const)('pages get strict quorums beside a silent 
   const receipt = { mode: 'strict', got: 2 };
   expect(await send(keys.map(get))).toMatchObject(keys.map((key) => ({ ...found(key), receipt })));
   expect(await send(keys.map((key) => put(key)))).toMatchObject(keys.map(() => ({ ...applied, receipt })));
+});
+
+it('an owner that misses a page gets its keys as hints, and the other owners get them once', async () => {
+  const { cluster, second, third, send } = await ownCluster();
+  third.intercept = (frame, from) => {
+    if (decodeFrame(frame).message.type !== 'replica-write-many') third.node?.receive(from, frame);
+  };
+  expect(await send(keys.map((key) => put(key)))).toMatchObject(keys.map(() => applied));
+  expect(third.node?.counters.replicaWrites).toBe(0);
+  await cluster.elapse(15_000);
+  expect([second, third].map(({ node }) => node?.counters.replicaWrites)).toEqual([keys.length, keys.length]);
+});
+
+it('a key that every owner refuses is rejected, and the other keys of its page are applied', async () => {
+  const { send } = await ownCluster();
+  const { write } = Replica.prototype;
+  using _ = vi.spyOn(Replica.prototype, 'write').mockImplementation(function (this: Replica, ...given) {
+    if (given[0].key[0] === bytesOf('c')[0]) given[3]('DISK_FULL');
+    else write.apply(this, given);
+  });
+  const rejected = { outcome: 'rejected', reason: 'refused' };
+  expect(await send(keys.map((key) => put(key)))).toMatchObject(keys.map((key) => (key === 'c' ? rejected : applied)));
 });
 
 it('a page is not acknowledged while only one owner has it', async () => {

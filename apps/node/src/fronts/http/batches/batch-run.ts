@@ -58,7 +58,7 @@ export class BatchRun {
     const order = operations.map(placeOf);
     const run = (index: number): Promise<Buffer> =>
       this.#outcomeOf(operations[index] as BatchOperation, (order[index] as KeyedOperation).key);
-    return runInKeyOrder(order, atOnce, run);
+    return runInKeyOrder(order, () => atOnce, run);
   }
 
   async #outcomeOf(operation: BatchOperation, keyName: string): Promise<Buffer> {
