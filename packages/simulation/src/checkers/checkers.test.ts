@@ -320,6 +320,17 @@ describe('ReplicaMemory', () => {
   });
 });
 
+it('ReplicaMemory judges a reply in a page by what the replica had claimed before the request', () => {
+  const memory = new ReplicaMemory();
+  const claim = (ms: number, at: number) => ({ replica: 'n1', key: 'k', version: versionAt(ms), at });
+  memory.claim(claim(5, 10));
+  memory.claim({ ...claim(3, 20), pagedSince: 9 });
+  expect(memory.violations).toEqual([]);
+  memory.claim(claim(5, 30));
+  memory.claim({ ...claim(3, 40), pagedSince: 11 });
+  expect(memory.violations).toHaveLength(1);
+});
+
 describe('ReplicaMemory of deadlines', () => {
   it('finds a replica that postpones the deadline of a value, unless another value has replaced it', () => {
     const memory = new ReplicaMemory();

@@ -25,6 +25,8 @@ export interface ReplicaClaim {
   readonly mayNotBeStored?: boolean;
   /** True if the claim acknowledges a write that a repair sent. */
   readonly isRepair?: boolean;
+  /** For a reply in a page: the time of its request. The reply may wait for the other keys, while later replies leave. */
+  readonly pagedSince?: number;
   /** In virtual milliseconds. */
   readonly at: number;
 }
@@ -32,6 +34,7 @@ export interface ReplicaClaim {
 interface Held {
   readonly version: Version;
   readonly expiresBy?: number;
+  /** When this version was first claimed. */
   readonly at: number;
   readonly replica: string;
 }
@@ -68,6 +71,7 @@ export class ReplicaMemory {
       return;
     }
     if (before !== undefined && (version === undefined || compareVersions(version, before.version) < 0)) {
+      if (claim.pagedSince !== undefined && claim.pagedSince <= before.at) return;
       // The newer version stays on record, so a read that finds the older one is still a violation.
       if (claim.mayNotBeStored === true && this.#mayBePurged(key, before.version)) return;
       const now = version === undefined ? 'nothing' : shortVersion(version);
@@ -78,7 +82,10 @@ export class ReplicaMemory {
       if (isSame && expiresAt > latest) {
         this.#violated(claim, before, `lets ${shortVersion(version)} expire at ${expiresAt}`, `was told ${latest}`);
       }
-      this.#highest.set(`${copy} ${key}`, { version, at, replica, expiresBy: Math.min(latest, expiresBy) });
+      this.#highest.set(`${copy} ${key}`, {
+        ...(isSame ? before : { version, at, replica }),
+        expiresBy: Math.min(latest, expiresBy),
+      });
     }
   }
 

@@ -64,18 +64,19 @@ export function listenToNodes(world: World, cluster: SimulatedCluster, listener:
   world.network.onSend((from, to, greeted) => {
     const type = greeted[endOfGreeting(greeted) + typeAt] ?? 0;
     if (type < firstTypeAboutKeys || (type >= scanTypes.first && type <= scanTypes.last)) return;
-    for (const part of framesIn(decodeFrame(frameIn(greeted))))
-      for (const frame of written.framesIn(from, to, part)) hear(from, to, frame);
+    const whole = decodeFrame(frameIn(greeted));
+    for (const part of framesIn(whole))
+      for (const frame of written.framesIn(from, to, part)) hear(from, to, frame, frame !== whole);
   });
 
-  function hear(from: string, to: string, frame: Frame): void {
+  function hear(from: string, to: string, frame: Frame, isPaged: boolean): void {
     if (addresses.size < addressOf.size) for (const address of addressOf.values()) addresses.add(address);
     if (!addresses.has(from)) {
       claims.hear(from, to, frame, world.now);
       return;
     }
     listener.stamped({ node: from, at: world.now, stamp: frame.header.stamp, versions: versionsIn(frame.message) });
-    claims.hear(from, to, frame, world.now);
+    claims.hear(from, to, frame, world.now, isPaged);
     if (!addresses.has(to)) return listener.answered(from, frame.message);
     promises.hear(from, to, frame, world.now);
     if (nodeAt.size < allNodes.size) for (const node of allNodes.values()) nodeAt.set(node.config.address, node);
@@ -107,7 +108,7 @@ class ClaimMatcher {
     this.#addressOf = addressOf;
   }
 
-  hear(from: string, to: string, { header, message }: Frame, at: number): void {
+  hear(from: string, to: string, { header, message }: Frame, at: number, isPaged = false): void {
     if (message.type === 'relayed-write') return this.#hearRelayed(to, header, message, at);
     const request = `${from}>${to} ${header.operationId}`;
     const answered = `${to}>${from} ${header.operationId}`;
@@ -132,7 +133,7 @@ class ClaimMatcher {
     const claim = claimIn(message, this.#brought.get(answered));
     if (claim !== undefined)
       this.#listener.claimed(
-        { replica: from, key, ...claim, at, isRepair: asked.isRepair },
+        { replica: from, key, ...claim, at, isRepair: asked.isRepair, ...(isPaged && { pagedSince: asked.at }) },
         asked.at,
         asked.keyspaceId,
       );
