@@ -1,4 +1,4 @@
-/** Valkey, or our nodes, through `ioredis`. Each caller has a connection, because `WAITAOF` delays all commands behind it. */
+/** Valkey, or our nodes, through `ioredis`. Each caller has a connection for its writes, because `WAITAOF` delays all commands behind it. */
 import { setTimeout as delay } from 'node:timers/promises';
 import { Redis } from 'ioredis';
 import type { Caller, Client, Entry } from './client.ts';
@@ -19,6 +19,7 @@ export class RedisClient implements Client {
   readonly #ours: { readonly database: number } | undefined;
   readonly #connections: Redis[] = [];
   #asking: Redis | undefined;
+  #reading: Redis | undefined;
   #waitingPuts = 0;
   #lastPutAt = 0;
   #isAsking = false;
@@ -29,7 +30,7 @@ export class RedisClient implements Client {
     this.#ours = ours;
     this.options =
       ours === undefined
-        ? 'a primary and two replicas, AOF synced always, SET and WAITAOF 1 1 (two copies are synced), GET from the primary'
+        ? 'a primary and two replicas, AOF synced always, SET and WAITAOF 1 1 (two copies are synced), GET from the primary with auto pipelining'
         : `ioredis through all nodes, ${ours.database === 0 ? 'a strong keyspace' : 'an eventual keyspace at r=1'}`;
   }
 
@@ -52,7 +53,12 @@ export class RedisClient implements Client {
   }
 
   async get(caller: Caller, key: string): Promise<Uint8Array | undefined> {
-    return (await this.#connection(caller).getBuffer(key)) ?? undefined;
+    // Valkey advises pipelining, which halves the CPU time of a get. Our SDK also sends the calls of all callers together.
+    const connection =
+      this.#ours === undefined
+        ? (this.#reading ??= new Redis(`redis://${this.#addresses[0]}`, { enableAutoPipelining: true }))
+        : this.#connection(caller);
+    return (await connection.getBuffer(key)) ?? undefined;
   }
 
   /** Counts a call by the limiter's script, which ioredis sends as `EVALSHA`. Only for our nodes: it waits for no replica. */
@@ -64,7 +70,7 @@ export class RedisClient implements Client {
   }
 
   async close(): Promise<void> {
-    for (const connection of [...this.#connections, this.#asking]) connection?.disconnect();
+    for (const connection of [...this.#connections, this.#asking, this.#reading]) connection?.disconnect();
   }
 
   /**

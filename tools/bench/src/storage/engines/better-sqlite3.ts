@@ -2,6 +2,7 @@
 import { closeSync, fdatasyncSync, openSync } from 'node:fs';
 import { join } from 'node:path';
 import Database, { type Statement } from 'better-sqlite3';
+import { keyBytes } from '../keys.ts';
 import {
   type BenchEngine,
   type BenchScan,
@@ -11,27 +12,26 @@ import {
   scanStep,
 } from './bench-engine.ts';
 
+/** The default. Larger pages make no get faster, and make puts slower. */
+const pageBytes = 4096;
+
 export function openBetterSqlite3(directory: string, options: EngineOptions): BenchEngine {
   const { durable, cacheBytes } = options;
   const path = join(directory, 'table.db');
   const db = new Database(path);
   const synchronous = durable ? 'FULL' : 'OFF';
-  const pageBytes = pageBytesFor(options.valueBytes);
   db.pragma(`page_size = ${pageBytes}`);
+  // Our engine locks its directory too. SQLite then takes no file locks for each transaction.
+  db.pragma('locking_mode = EXCLUSIVE');
   db.pragma('journal_mode = WAL');
   db.pragma(`synchronous = ${synchronous}`);
   db.pragma(`cache_size = -${Math.floor(cacheBytes / 1024)}`);
-  db.exec('CREATE TABLE IF NOT EXISTS pair (key BLOB PRIMARY KEY, value BLOB NOT NULL) WITHOUT ROWID');
+  // SQLite advises WITHOUT ROWID only for rows below a twentieth of a page. A get of 10 kB takes four times as long there.
+  const kind = keyBytes + options.valueBytes < pageBytes / 20 ? 'WITHOUT ROWID' : '';
+  db.exec(`CREATE TABLE IF NOT EXISTS pair (key BLOB PRIMARY KEY, value BLOB NOT NULL) ${kind}`);
   const sizes = `cache_size ${mebibytes(cacheBytes)}, page_size ${pageBytes}`;
-  return new BetterSqlite3(db, path, `WAL, synchronous ${synchronous}, ${sizes}`);
-}
-
-/**
- * In a table WITHOUT ROWID what exceeds about a quarter of a page goes to pages of its own. For values of 1 kB that
- * would be a nearly empty page each; larger ones fill theirs.
- */
-function pageBytesFor(valueBytes: number): number {
-  return valueBytes > 900 && valueBytes <= 4000 ? 16_384 : 4096;
+  const table = kind === '' ? 'an ordinary table' : `a table ${kind}`;
+  return new BetterSqlite3(db, path, `WAL, exclusive locking, synchronous ${synchronous}, ${sizes}, ${table}`);
 }
 
 class BetterSqlite3 implements BenchEngine {
@@ -45,8 +45,8 @@ class BetterSqlite3 implements BenchEngine {
   constructor(db: Database, path: string, options: string) {
     this.#db = db;
     this.#path = path;
-    this.options = `${options}, a table WITHOUT ROWID, a transaction per put or batch, no compression`;
-    this.#put = db.prepare('INSERT OR REPLACE INTO pair (key, value) VALUES (?, ?)');
+    this.options = `${options}, a transaction per put or batch, no compression`;
+    this.#put = db.prepare('INSERT INTO pair VALUES (?, ?) ON CONFLICT DO UPDATE SET value = excluded.value');
     this.#get = db.prepare('SELECT value FROM pair WHERE key = ?').pluck();
     this.#seek = db.prepare('SELECT key, value FROM pair WHERE key >= ? ORDER BY key LIMIT ?').raw();
   }

@@ -11,6 +11,8 @@ export function openLmdb(directory: string, options: EngineOptions): BenchEngine
     encoding: 'binary',
     keyEncoding: 'binary',
     noSubdir: false,
+    // Its README recommends this.
+    noMemInit: true,
     ...(!options.durable && { noSync: true }),
   });
   return new Lmdb(db, directory, options.durable);
@@ -27,7 +29,7 @@ class Lmdb implements BenchEngine {
     this.#directory = directory;
     this.#durable = durable;
     const sync = durable ? 'overlappingSync (its default), each put awaits `flushed`' : 'noSync';
-    this.options = `${sync}, binary keys and values, no compression (lz4 is optional), no checksums (it has none)`;
+    this.options = `${sync}, noMemInit, binary keys and values, no compression (lz4 is optional), no checksums (it has none)`;
   }
 
   put(key: Buffer, value: Buffer): Promise<void> {
