@@ -1,11 +1,12 @@
 /** All tests that run a suite of the bench. CI runs those of `cluster` and `latency`, and the soak runs the others. */
 // @module-tag thorough
-import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { chmodSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { canRun } from './cluster/installed.ts';
 import { type CampaignListener, type CampaignRequest, runCampaign } from './cluster/run/campaign.ts';
+import { findProgram } from './cluster/servers/programs.ts';
 import { findWorkload } from './cluster/workloads/all-workloads.ts';
 import { describeSizeResult } from './growth/growth-report.ts';
 import { runGrowth, type SizeResult } from './growth/growth-run.ts';
@@ -70,6 +71,24 @@ describe('the suite cluster', () => {
     const { samples, failures } = await runCampaign(asked, silent, signal);
     expect(failures).toEqual([]);
     expect(samples.map(({ measurement }) => measurement.operations > 0)).toEqual([true, true]);
+  });
+
+  const manyKeys = ['scan-ordered', 'get-many', 'set-many', 'bulk-load', 'delete-prefix'];
+
+  it('measures our calls on many keys', async () => {
+    const { samples, failures } = await runCampaign(request(manyKeys, { engines: ['ours'] }), silent, signal);
+    expect(failures).toEqual([]);
+    expect(samples.map(({ workload }) => workload)).toEqual(manyKeys);
+    expect(samples.at(-1)?.measurement.operations).toBe(500);
+  });
+
+  it.runIf(findProgram('postgres') !== undefined)('measures PostgreSQL (needs PostgreSQL)', async () => {
+    // Under root, the servers run as another user.
+    chmodSync(data, 0o755);
+    const names = ['put', 'get-one', 'compare-and-set', 'increment-hot', 'atomic-2', 'scan-page', ...manyKeys];
+    const { samples, failures } = await runCampaign(request(names, { engines: ['postgres'] }), silent, signal);
+    expect(failures).toEqual([]);
+    expect(samples.map(({ workload }) => workload)).toEqual(names);
   });
 
   it('reports a system that does not start, and goes on with the others', async () => {

@@ -48,13 +48,13 @@ const options = {
   rounds: option('--rounds N', 'how often everything is measured', integer(99), 3, 1),
   memoryBudgetMib: option(
     '--memory-budget MIB',
-    `of each of our nodes, and the cache of MongoDB; cold data is ${coldBudgets} times as large, and our budget then shrinks by its compression`,
+    `of each of our nodes, and the cache of MongoDB and of PostgreSQL; cold data is ${coldBudgets} times as large, and our budget then shrinks by its compression`,
     memoryBudget,
     usualMemoryBudgetMib,
   ),
   baseline: optional(
     '--baseline DIR',
-    'another built checkout, whose nodes and client run the puts, gets and ycsb too',
+    'another built checkout, whose nodes and client run the puts, gets, ycsb and calls on many keys too',
     builtCheckout,
   ),
   profiles: optional('--profile DIR', 'write CPU profiles of our nodes and of the clients there', path),

@@ -10,7 +10,7 @@ import { versionOf } from './servers/checkout.ts';
 
 export const clusterSuite: Suite<ClusterArguments, ClusterReport> = {
   name: 'cluster',
-  summary: 'the speed of three nodes, beside etcd, Valkey and MongoDB',
+  summary: 'the speed of three nodes, beside etcd, Valkey, MongoDB and PostgreSQL',
   commandLine: clusterCommandLine,
   versions: ({ engines, baseline }) => ({
     ...findInstalled(engines, []).versions,

@@ -29,6 +29,7 @@ const peers: Readonly<
   etcd: { program: 'etcd', client: 'etcd3', install: 'apt-get install etcd-server' },
   valkey: { program: 'valkey-server', client: 'ioredis', install: 'conda install --channel conda-forge valkey-server' },
   mongodb: { program: 'mongod', client: 'mongodb', install: 'conda install --channel conda-forge mongodb' },
+  postgres: { program: 'postgres', client: 'pg', install: 'conda install --channel conda-forge postgresql' },
 };
 
 const installs = { cc: 'apt-get install gcc (on Linux only)', wrk: 'apt-get install wrk' } as const;

@@ -15,6 +15,8 @@ export interface Store {
   insert(order: Order): unknown;
   /** Checks that the first key is absent, and writes both. */
   change(keys: readonly [string, string], order: Order): unknown;
+  /** Reads a key that `change` has written. */
+  get(key: string): unknown;
   close(): unknown;
 }
 
@@ -28,6 +30,7 @@ export async function openOurs(data?: string): Promise<Store> {
   return {
     insert: (order) => db.orders.insert(order),
     change: ([a, b], order) => keyspace.atomic().check(a, undefined).set(a, order).set(b, order).commit(),
+    get: (key) => keyspace.get(key),
     close: () => db.close().then(() => kv.close()),
   };
 }

@@ -9,7 +9,7 @@ import type { Order, Store } from './in-process-ours.ts';
 import type { Sample } from './workloads.ts';
 
 export type StoreName = 'folder' | 'memory' | 'sqlite' | 'deno';
-export type Samples = Readonly<Record<'insert' | 'change', Sample>>;
+export type Samples = Readonly<Record<'insert' | 'change' | 'get', Sample>>;
 
 interface DenoChange {
   check(check: { readonly key: readonly unknown[]; readonly versionstamp: null }): DenoChange;
@@ -17,7 +17,13 @@ interface DenoChange {
   commit(): Promise<{ readonly ok: boolean }>;
 }
 
-declare const Deno: { openKv(path: string): Promise<{ atomic(): DenoChange; close(): void }> };
+interface DenoKv {
+  atomic(): DenoChange;
+  get(key: readonly unknown[]): Promise<{ readonly value: unknown }>;
+  close(): void;
+}
+
+declare const Deno: { openKv(path: string): Promise<DenoKv> };
 
 async function openOurs(data?: string): Promise<Store> {
   return (await import('./in-process-ours.ts')).openOurs(data);
@@ -31,6 +37,7 @@ async function openSqlite(folder: string): Promise<Store> {
     create index by_customer on orders (customer, at)`);
   const insert = db.prepare('insert into orders values (?, ?, ?, ?, ?)');
   const [add, replace] = [db.prepare('insert into kv values (?, ?)'), db.prepare('replace into kv values (?, ?)')];
+  const select = db.prepare('select value from kv where key = ?').pluck();
   const [begin, commit] = [db.prepare('begin immediate'), db.prepare('commit')];
   return {
     insert: (order) => insert.run(randomUUID(), order.number, order.customer, order.at, JSON.stringify(order)),
@@ -40,6 +47,7 @@ async function openSqlite(folder: string): Promise<Store> {
       replace.run(b, JSON.stringify(order));
       commit.run();
     },
+    get: (key) => JSON.parse(select.get(key) as string) as unknown,
     close: () => db.close(),
   };
 }
@@ -58,6 +66,7 @@ async function openDenoKv(folder: string): Promise<Store> {
       return commit(change.set(['byCustomer', order.customer, order.at, id], id));
     },
     change: ([a, b], order) => commit(create(kv.atomic(), [a], order).set([b], order)),
+    get: async (key) => (await kv.get([key])).value,
     close: () => kv.close(),
   };
 }
@@ -92,9 +101,12 @@ const store = await stores[name as StoreName](folder);
 /** The first half of the time warms the compiler up. */
 const measure = (operate: () => unknown): Promise<Sample> =>
   repeat(operate, Number(seconds) / 2).then(() => repeat(operate, Number(seconds) / 2));
+const keys: string[] = [];
+const newKey = (): string => keys[keys.push(randomUUID()) - 1] as string;
 const samples: Samples = {
   insert: await measure(() => store.insert(newOrder())),
-  change: await measure(() => store.change([randomUUID(), randomUUID()], newOrder())),
+  change: await measure(() => store.change([newKey(), newKey()], newOrder())),
+  get: await measure(() => store.get(keys[Math.floor(Math.random() * keys.length)] as string)),
 };
 await store.close();
 console.log(JSON.stringify(samples));

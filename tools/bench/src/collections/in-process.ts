@@ -53,16 +53,21 @@ export async function inProcess(
     }
   }
   return all.map(({ store, title, durability, runs }) => {
-    const [insert, change] = [medianOf(runs.map((run) => run.insert)), medianOf(runs.map((run) => run.change))];
-    return { store, title, durability, insert, change };
+    const of = (work: keyof Samples): Sample => medianOf(runs.map((run) => run[work]));
+    return { store, title, durability, insert: of('insert'), change: of('change'), get: of('get') };
   });
 }
 
 export function describeStores(results: readonly StoreResult[]): string[] {
   if (results.length === 0) return [];
   const cells = ({ perSecond, processorUs = 0 }: Sample): string[] => [perSecond, processorUs].map(formatNumber);
-  const head = ['in the process, one caller', 'durability', 'inserts/s', 'CPU µs', 'changes of two keys/s', 'CPU µs'];
-  const rows = results.map((each) => [each.title, each.durability, ...cells(each.insert), ...cells(each.change)]);
+  const head = ['in the process, one caller', 'durability'];
+  for (const title of ['inserts/s', 'changes of two keys/s', 'gets/s']) head.push(title, 'CPU µs');
+  const rows = results.map(({ title, durability, insert, change, get }) => [
+    title,
+    durability,
+    ...[insert, change, get].flatMap(cells),
+  ]);
   const missing = results.some(({ store }) => store === 'deno')
     ? []
     : ['Deno KV is left out: there is no deno on PATH'];

@@ -37,3 +37,19 @@ export interface OrderedClient extends Client {
   /** Reads up to `count` entries of a group from the key on. @returns how many */
   readPage(group: string, from: string, count: number): Promise<number>;
 }
+
+/** The calls on many keys, in a keyspace or a table of its own. Each write is durable on two of the three nodes. */
+export interface BulkClient {
+  readonly options: string;
+  /** @returns how many of the keys have a value */
+  getMany(keys: readonly string[]): Promise<number>;
+  /** Inserts or replaces the entries, whose keys must differ. */
+  setMany(entries: readonly Entry[]): Promise<unknown>;
+  /** Stores new keys in the fastest way that the system offers. */
+  load(entries: Iterable<Entry>): Promise<unknown>;
+  /** @returns how many keys it has deleted */
+  deletePrefix(prefix: string): Promise<number>;
+  /** Reads the first entries of a prefix, in the order of their keys. @returns how many */
+  readFirst(prefix: string, count: number): Promise<number>;
+  close(): Promise<void>;
+}

@@ -1,10 +1,13 @@
 import type { System } from '../run/job.ts';
 import { CeilingClient } from './ceiling.ts';
-import type { Client, OrderedClient } from './client.ts';
+import type { BulkClient, Client, OrderedClient } from './client.ts';
 import { EtcdClient } from './etcd.ts';
 import { HttpClient } from './http.ts';
 import { MongodbClient } from './mongodb.ts';
+import { openOurBulk } from './ours-bulk.ts';
 import { OurClient } from './ours.ts';
+import { openPostgresBulk } from './postgres-bulk.ts';
+import { PostgresClient } from './postgres.ts';
 import { RedisClient } from './redis.ts';
 
 type Target = Pick<System, 'engine' | 'checkout' | 'addresses' | 'access'>;
@@ -25,5 +28,11 @@ export async function openClient(target: Target): Promise<Client> {
 export async function openOrderedClient({ engine, addresses }: Target): Promise<OrderedClient> {
   if (engine === 'ours') return OurClient.openOrdered(addresses);
   if (engine === 'etcd') return new EtcdClient(addresses);
+  if (engine === 'postgres') return PostgresClient.open(addresses);
   throw new Error(`${engine} has no such operations`);
+}
+
+/** @param name of the keyspace or the table, which is created if it is missing */
+export function openBulkClient({ engine, addresses, checkout }: Target, name: string): Promise<BulkClient> {
+  return engine === 'postgres' ? openPostgresBulk(addresses, name) : openOurBulk(addresses, name, checkout);
 }

@@ -4,7 +4,7 @@ import { Histogram } from '../../measurement/histogram.ts';
 import { delayReads, readDelayMs } from '../../measurement/slow-disk.ts';
 import { runCallers } from '../../run/effort.ts';
 import type { OrderedClient } from '../clients/client.ts';
-import { openClient, openOrderedClient } from '../clients/open-client.ts';
+import { openBulkClient, openClient, openOrderedClient } from '../clients/open-client.ts';
 import { openWatchingClient } from '../clients/watching.ts';
 import { hasTarget } from '../report/cluster-targets.ts';
 import { findWorkload } from '../workloads/all-workloads.ts';
@@ -87,6 +87,7 @@ async function makeContext({ valueBytes, effort }: Job, system: System): Promise
     load: () => (loaded ??= load()),
     loadOrdered: () => (orderedLoaded ??= loadOrdered()),
     openOrdered,
+    openBulk: (name) => openBulkClient(system, name),
     heldBytes: () => Promise.all(heapFolder === undefined ? [] : pids.map((pid) => heldBytes(heapFolder, pid))),
     openWatching: (keepsChanges) => openWatchingClient(system, keepsChanges),
   };
@@ -116,11 +117,12 @@ async function runWorkload(job: Job, workload: Workload, systems: readonly Drive
       if (measured.diskReadsPerOperation === 0) {
         throw new Error('the slow disk counted no read: the system bypasses it, or has all data in memory');
       }
-      const { options = context.client.options, bytesPerKey } = 'operate' in work ? work : {};
+      const { options = context.client.options } = work;
+      const bytesPerKey = 'operate' in work ? work.bytesPerKey : undefined;
       turns.push({ engine, turn, measurement: { ...measured, options, bytesPerKey } });
     }
   }
-  for (const { work } of prepared) if ('operate' in work) await work.finish?.();
+  for (const { work } of prepared) await work.finish?.();
   return turns;
 }
 

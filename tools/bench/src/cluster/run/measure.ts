@@ -1,6 +1,6 @@
 /** Measures one stretch of work: its speed, and what it cost the servers. */
 import { Histogram } from '../../measurement/histogram.ts';
-import { sumProcessorTimeUs } from '../../measurement/process-io.ts';
+import { sumFamilyTimeUs } from '../../measurement/process-io.ts';
 import { countReads, type SlowDisk } from '../../measurement/slow-disk.ts';
 import { runCallers } from '../../run/effort.ts';
 import type { CallerWork, Work } from '../workloads/workload.ts';
@@ -19,9 +19,10 @@ export async function measure(
   seconds: number,
 ): Promise<Speed & Cost> {
   const readsSoFar = (): number => disks.reduce((sum, disk) => sum + countReads(disk).reads, 0);
-  const [cpuBefore, readsBefore] = [sumProcessorTimeUs(pids), readsSoFar()];
+  await work.refill?.();
+  const [cpuBefore, readsBefore] = [sumFamilyTimeUs(pids), readsSoFar()];
   const speed = await runWork(work, callers, seconds);
-  const [cpu, reads] = [sumProcessorTimeUs(pids), readsSoFar()];
+  const [cpu, reads] = [sumFamilyTimeUs(pids), readsSoFar()];
   const { operations } = speed;
   if (operations === 0) throw new Error(`no operation was done in ${speed.seconds.toFixed(1)} s`);
   return {

@@ -6,6 +6,7 @@ import { startEtcd } from './etcd.ts';
 import { startHono } from './hono.ts';
 import { startMongodb } from './mongodb.ts';
 import { startOurs } from './ours.ts';
+import { startPostgres } from './postgres.ts';
 import { startValkey } from './valkey.ts';
 
 /** With what a client comes in where nodes speak TLS. */
@@ -31,7 +32,7 @@ export interface Servers {
 export interface ServerOptions {
   /** Exists, and holds no data. */
   readonly folder: string;
-  /** The memory budget of each of our nodes, and the cache of each member of MongoDB. */
+  /** The memory budget of each of our nodes, and the cache of each server of MongoDB and PostgreSQL. */
   readonly memoryBudgetMib: number;
   /** The nodes read their data from this disk. */
   readonly disk?: SlowDisk | undefined;
@@ -55,6 +56,7 @@ const starts: Readonly<Record<EngineName, (options: ServerOptions) => Promise<Se
   etcd: startEtcd,
   valkey: startValkey,
   mongodb: startMongodb,
+  postgres: startPostgres,
   ceiling: startCeiling,
   hono: startHono,
 };

@@ -5,6 +5,7 @@ import { diskEngines, type EngineName, securedEngines } from '../engines.ts';
 import { httpGet, httpPut } from './http.ts';
 import { atomicHot } from './atomic-hot.ts';
 import { incrementHot } from './increment-hot.ts';
+import { manyKeys } from './many-keys.ts';
 import { respSetWide, respWorkloads } from './resp.ts';
 import { orderedScans } from './scan-ordered.ts';
 import { scanPage } from './scan-page.ts';
@@ -22,7 +23,15 @@ function withOneToo(workload: Omit<Workload, 'callers'>): Workload[] {
   ];
 }
 
-const differentEngines: readonly EngineName[] = ['ours', 'baseline', 'etcd', 'valkey', 'mongodb', 'ceiling'];
+const differentEngines: readonly EngineName[] = [
+  'ours',
+  'baseline',
+  'etcd',
+  'valkey',
+  'mongodb',
+  'postgres',
+  'ceiling',
+];
 
 const put: Omit<Workload, 'callers'> = {
   name: 'put',
@@ -99,8 +108,8 @@ function cold(name: string, workload: Omit<Workload, 'callers'>): Workload {
   };
 }
 
-/** Valkey and MongoDB read one copy, and compare nothing. */
-const quorumEngines = differentEngines.filter((name) => name !== 'valkey' && name !== 'mongodb');
+/** Valkey, MongoDB and PostgreSQL read one copy, and compare nothing. */
+const quorumEngines = differentEngines.filter((name) => !['valkey', 'mongodb', 'postgres'].includes(name));
 
 export const workloads: readonly Workload[] = [
   ...withOneToo(put),
@@ -122,6 +131,7 @@ export const workloads: readonly Workload[] = [
   respSetWide,
   ...wideWorkloads,
   ...orderedScans,
+  ...manyKeys,
   overTls(put),
   overTls(get('get-one', 'one', differentEngines)),
   cold('get-cold', get('get-one', 'one', differentEngines)),

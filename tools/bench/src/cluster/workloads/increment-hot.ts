@@ -1,5 +1,5 @@
 /** Fifty clients count in one key. Only increments that were applied count, and the sum must be right in the end. */
-import { orderedEngines } from '../engines.ts';
+import { transactionalEngines } from '../engines.ts';
 import type { Workload } from './workload.ts';
 
 const clients = 50;
@@ -7,7 +7,7 @@ const clients = 50;
 export const incrementHot: Workload = {
   name: 'increment-hot',
   callers: clients,
-  engines: orderedEngines,
+  engines: transactionalEngines,
   // A counter has the size that it has; its row stands with those of the smallest values.
   valueBytes: 100,
   async prepare({ loadOrdered, openOrdered }) {

@@ -1,8 +1,7 @@
 /** Reads the first keys of a prefix in order: once where they are spread over all partitions, and once where they share a hash tag. */
-import { connect, type Keyspace } from '@kv/client-sdk';
-import { Histogram } from '../../measurement/histogram.ts';
 import { Random } from '../../measurement/random.ts';
-import { runCallers } from '../../run/effort.ts';
+import type { Entry } from '../clients/client.ts';
+import { bulkEngines } from '../engines.ts';
 import type { Records } from './records.ts';
 import type { Workload } from './workload.ts';
 
@@ -14,34 +13,31 @@ const keysPerRecord = 100;
 const prefixOf = (number: number, hasTag: boolean): string => (hasTag ? `{shop ${number}}/` : `shop ${number}/`);
 
 /** Half of the keys have a hash tag. */
-async function load(keyspace: Keyspace<Uint8Array>, prefixes: number, records: Records): Promise<void> {
-  const all = { operations: 2 * prefixes * prefixKeys, seconds: Number.POSITIVE_INFINITY };
-  await runCallers(512, all, new Histogram(), (number) => {
+function* entriesOf(prefixes: number, records: Records): Generator<Entry> {
+  for (let number = 0; number < 2 * prefixes * prefixKeys; number += 1) {
     const prefix = prefixOf((number >> 1) % prefixes, number % 2 === 0);
-    const key = prefix + String(Math.floor(number / (2 * prefixes))).padStart(6, '0');
-    return keyspace.set(key, records.anyValue(), { w: 3, timeoutMs: 60_000 });
-  });
+    yield [prefix + String(Math.floor(number / (2 * prefixes))).padStart(6, '0'), records.anyValue()];
+  }
 }
 
 function firstKeys(name: string, hasTag: boolean): Workload {
   return {
     name,
     callers: 1,
-    engines: ['ours'],
+    // A hash tag means nothing to PostgreSQL.
+    engines: hasTag ? ['ours'] : bulkEngines,
     valueBytes: 100,
-    async prepare({ addresses, records }) {
-      const client = await connect({ nodes: addresses });
-      const keyspace = client.keyspace<Uint8Array>('ordered');
+    async prepare({ openBulk, records }) {
+      const client = await openBulk('ordered');
       const prefixes = (records.count * keysPerRecord) / (2 * prefixKeys);
-      await client.keyspaces.ensure('ordered', {});
       // Both workloads read the same keys.
-      if (!(await keyspace.has(`${prefixOf(0, false)}000000`))) await load(keyspace, prefixes, records);
+      if ((await client.readFirst(prefixOf(0, false), 1)) === 0) await client.load(entriesOf(prefixes, records));
       const random = new Random(1);
       return {
+        options: client.options,
         async operate() {
           const prefix = prefixOf(random.below(prefixes), hasTag);
-          let read = 0;
-          for await (const _ of keyspace.scan({ prefix, order: 'ascending', limit: pageEntries })) read += 1;
+          const read = await client.readFirst(prefix, pageEntries);
           if (read !== pageEntries) throw new Error(`${prefix} had ${read} keys`);
         },
         finish: () => client.close(),

@@ -2,7 +2,7 @@
 import { runCallers } from '../../run/effort.ts';
 import { Histogram } from '../../measurement/histogram.ts';
 import { Random } from '../../measurement/random.ts';
-import { orderedEngines } from '../engines.ts';
+import { transactionalEngines } from '../engines.ts';
 import type { Workload } from './workload.ts';
 
 const pageEntries = 100;
@@ -15,7 +15,7 @@ const keyOf = (group: number, number: number): string => groupName(group) + Stri
 
 export const scanPage: Omit<Workload, 'callers'> = {
   name: 'scan-page',
-  engines: orderedEngines,
+  engines: transactionalEngines,
   async prepare({ records, openOrdered }) {
     const client = await openOrdered();
     const all = { operations: groups * groupKeys, seconds: Number.POSITIVE_INFINITY };

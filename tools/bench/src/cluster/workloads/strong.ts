@@ -1,11 +1,11 @@
 /** Linearizable changes of single keys. */
 import type { Version } from '../clients/client.ts';
-import { orderedEngines } from '../engines.ts';
+import { transactionalEngines } from '../engines.ts';
 import type { Workload } from './workload.ts';
 
 export const strongPut: Omit<Workload, 'callers'> = {
   name: 'strong-put',
-  engines: orderedEngines,
+  engines: transactionalEngines,
   async prepare({ records, loadOrdered, openOrdered }) {
     await loadOrdered();
     const client = await openOrdered();
@@ -19,7 +19,7 @@ export const strongPut: Omit<Workload, 'callers'> = {
 /** Each caller changes a key of its own, on condition that it still has the version of the caller's last write. */
 export const compareAndSet: Omit<Workload, 'callers'> = {
   name: 'compare-and-set',
-  engines: orderedEngines,
+  engines: transactionalEngines,
   async prepare({ records, loadOrdered, openOrdered }) {
     await loadOrdered();
     const client = await openOrdered();

@@ -1,7 +1,7 @@
 /** Each caller reads two random accounts, and moves 1 from one to the other on condition that neither has changed. */
 import { Histogram } from '../../measurement/histogram.ts';
 import { runCallers } from '../../run/effort.ts';
-import { orderedEngines } from '../engines.ts';
+import { transactionalEngines } from '../engines.ts';
 import { manyCallers, type Workload } from './workload.ts';
 
 const unlimited = Number.POSITIVE_INFINITY;
@@ -9,7 +9,7 @@ const unlimited = Number.POSITIVE_INFINITY;
 export const transfers: Workload = {
   name: 'atomic-2',
   callers: manyCallers,
-  engines: orderedEngines,
+  engines: transactionalEngines,
   valueBytes: 100,
   async prepare({ records, runInSeconds, openOrdered }) {
     const client = await openOrdered();

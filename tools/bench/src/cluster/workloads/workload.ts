@@ -1,5 +1,5 @@
 /** What a workload of the cluster is: who takes part, and what each caller does again and again. */
-import type { Client, OrderedClient } from '../clients/client.ts';
+import type { BulkClient, Client, OrderedClient } from '../clients/client.ts';
 import type { WatchingClient } from '../clients/watching.ts';
 import type { EngineName } from '../engines.ts';
 import type { Speed } from '../run/job.ts';
@@ -28,21 +28,26 @@ export interface Workload {
 
 export type Work = CallerWork | ProgramWork;
 
-/** Another program sends the operations, and measures them. */
-export interface ProgramWork {
+interface AnyWork {
+  /** For the report, if the work has a client of its own. */
+  readonly options?: string;
+  /** Runs before each measurement, and does not count. */
+  refill?(): Promise<unknown>;
+  /** @throws if the system did not do what it said */
+  finish?(): Promise<void>;
+}
+
+/** The work measures its operations itself, for example because another program sends them. */
+export interface ProgramWork extends AnyWork {
   run(seconds: number): Promise<Speed>;
 }
 
-export interface CallerWork {
-  /** For the report, if the work has a client of its own. */
-  readonly options?: string;
+export interface CallerWork extends AnyWork {
   /** For the report: how much more memory the most loaded node holds for each key that the work watches. */
   readonly bytesPerKey?: number | undefined;
   operate(caller: number): Promise<unknown>;
-  /** How many operations had an effect so far, where not all of them have one. */
+  /** How many operations count so far, where a call may have no effect, or works on many keys. */
   applied?(): number;
-  /** @throws if the system did not do what it said */
-  finish?(): Promise<void>;
 }
 
 export interface WorkloadContext {
@@ -62,6 +67,8 @@ export interface WorkloadContext {
   readonly load: () => Promise<void>;
   /** The same by linearizable writes. */
   readonly loadOrdered: () => Promise<void>;
+  /** @param name of a keyspace or a table, which is created if it is missing */
+  readonly openBulk: (name: string) => Promise<BulkClient>;
   readonly openOrdered: () => Promise<OrderedClient>;
   /** The memory of each node after a garbage collection. Empty for other systems than ours. */
   readonly heldBytes: () => Promise<number[]>;
