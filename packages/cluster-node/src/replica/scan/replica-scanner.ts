@@ -21,7 +21,7 @@ import { isDeletion, isExpired } from '../../base/record.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import { type RangeRecords, recordsIn } from '../ranges/range-records.ts';
 import { OmittedKeys } from './omitted-keys.ts';
-import { storageRange } from './scan-range.ts';
+import { storageRanges } from './scan-range.ts';
 
 /** The number of entries in one piece. Reading them from memory takes about half a millisecond. */
 const pieceEntries = 512;
@@ -133,7 +133,11 @@ function boundsIn(
   request: ReplicaScan | GroupScan,
   records: RangeRecords,
 ): IteratorOptions {
-  const ranges = buckets.map((partition) => storageRange({ partition, keyspaceId }, request, records));
+  const ranges = storageRanges(
+    buckets.map((partition) => ({ partition, keyspaceId })),
+    request,
+    records,
+  );
   const reverse = request.type === 'group-scan' && request.order === 'descending';
   if (ranges.length === 1) return { ...ranges[0], reverse };
   return { interleave: { ranges, headBytes: records.rangeOf({ partition: 0, keyspaceId }).gte.length }, reverse };

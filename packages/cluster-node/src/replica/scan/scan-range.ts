@@ -8,15 +8,26 @@ import type { RangeRecords } from '../ranges/range-records.ts';
 type KeySpan = ScanBounds & Pick<ReplicaScan, 'after'>;
 
 /** Returns the storage keys that a scan covers in one bucket. */
-export function storageRange(range: Range, { prefix, gte, lt, after }: KeySpan, records: RangeRecords): KeyRange {
+export function storageRange(range: Range, span: KeySpan, records: RangeRecords): KeyRange {
+  return storageRanges([range], span, records)[0] as KeyRange;
+}
+
+/** Like {@link storageRange}, for each of several buckets. */
+export function storageRanges(
+  ranges: readonly Range[],
+  { prefix, gte, lt, after }: KeySpan,
+  records: RangeRecords,
+): KeyRange[] {
   const first = latest(gte, prefix);
   const end = earliest(lt, keyAfterPrefix(prefix));
-  // The successor of a key is the same key with a zero byte appended.
-  const behind = after && Uint8Array.of(...records.storageKey(range, after), 0);
-  return {
-    gte: latest(behind, first.length === 0 ? records.rangeOf(range).gte : records.storageKey(range, first)),
-    lt: end === undefined ? records.rangeOf(range).lt : records.storageKey(range, end),
-  };
+  return ranges.map((range) => {
+    // The successor of a key is the same key with a zero byte appended.
+    const behind = after && Uint8Array.of(...records.storageKey(range, after), 0);
+    return {
+      gte: latest(behind, first.length === 0 ? records.rangeOf(range).gte : records.storageKey(range, first)),
+      lt: end === undefined ? records.rangeOf(range).lt : records.storageKey(range, end),
+    };
+  });
 }
 
 /** True if the key is within the scan's bounds. */

@@ -7,6 +7,7 @@ import type { Place } from '../base/byte-reader.ts';
 import { copyBytes } from '../base/bytes.ts';
 import { RangeTombstones } from '../entries/range-tombstones.ts';
 import type { VersionedEntry } from '../entries/versioned-entry.ts';
+import { BulkSearch } from './bulk-search.ts';
 import { EntryArena } from './entry-arena.ts';
 import { EntryWalk } from './entry-walk.ts';
 import { KeyTable } from './key-table.ts';
@@ -31,6 +32,7 @@ export class Memtable {
   readonly entries: EntryArena;
   readonly #table: KeyTable;
   readonly #order: OrderedEntries;
+  readonly #search: BulkSearch;
   #ranges: RangeTombstones = new RangeTombstones();
   #rangeCount = 0;
   #firstSequence: number;
@@ -44,6 +46,7 @@ export class Memtable {
     this.entries = new EntryArena(pool);
     this.#table = new KeyTable(this.entries);
     this.#order = new OrderedEntries(this.entries);
+    this.#search = new BulkSearch(this.entries);
     this.#firstSequence = firstSequence;
   }
 
@@ -166,6 +169,11 @@ export class Memtable {
     return new EntryWalk(this.#order, reverse);
   }
 
+  /** See {@link BulkSearch.nearestTo}. */
+  nearestTo(keys: readonly Uint8Array[], reverse: boolean): number[] {
+    return this.#search.nearestTo(keys, this.#order.allChunks(), reverse);
+  }
+
   /** Like {@link Memtable.find}, for the key whose first version is `first`. */
   newestOf(first: number, upTo: number): number {
     const entry = this.#table.newestOf(first, upTo - this.#firstSequence);
@@ -220,6 +228,7 @@ export class Memtable {
       else if (this.#table.removeLast(entry)) this.#order.remove(entry);
     }
     this.entries.truncate(count);
+    this.#search.truncate(count);
     if (ranges) this.#rebuildRanges();
   }
 

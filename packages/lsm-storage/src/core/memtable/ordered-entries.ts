@@ -52,6 +52,12 @@ export class OrderedEntries {
     return this.#chunks;
   }
 
+  /** Like `chunks`, but with the keys that were added since the last search. */
+  allChunks(): readonly (readonly number[])[] {
+    this.#settle();
+    return this.#chunks;
+  }
+
   /** Finds the first key greater than `key`, or equal if `inclusive`. Points past the last chunk if there is none. */
   placeAbove(key: Uint8Array, inclusive: boolean): EntryPlace {
     this.#settle();
@@ -62,8 +68,7 @@ export class OrderedEntries {
 
   /** Returns all keys in ascending order. */
   all(): number[] {
-    this.#settle();
-    return this.#chunks.flat();
+    return this.allChunks().flat();
   }
 
   #settle(): void {

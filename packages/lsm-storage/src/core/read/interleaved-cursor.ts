@@ -11,7 +11,7 @@ import type { CursorStart, FoundEntry } from '../entries/versioned-entry.ts';
 import type { DiskReader } from '../io/read-queue.ts';
 import type { StoreVersion } from '../store/store-version.ts';
 import { MergeCursor } from './merge-cursor.ts';
-import { type BoundedRange, NearestKeys } from './nearest-keys.ts';
+import { type BoundedRange, nearestKeys } from './nearest-keys.ts';
 import { isRunBeyond } from './scan-range.ts';
 
 export interface Interleaving {
@@ -56,10 +56,9 @@ export class InterleavedCursor {
     this.#upTo = upTo;
     this.#headBytes = headBytes;
     this.#reverse = reverse;
-    const nearest = new NearestKeys(version, reverse, reader);
-    for (const range of ranges) {
-      const key = nearest.in(range);
+    for (const [index, key] of nearestKeys(version, ranges, reverse, reader).entries()) {
       if (key === 'none') continue;
+      const range = ranges[index] as BoundedRange;
       const lane = { range, cursor: undefined, key: key === 'unknown' ? range.gte : key, entry: undefined };
       if (key === 'unknown') this.#open(lane);
       else this.#insert(lane);
