@@ -12,7 +12,7 @@ import { refusal } from '../../base/refusals.ts';
 import type { PutResult } from '../../base/requests.ts';
 import { endRequest, type PeerFailure } from '../../cluster/calls/peer-requests.ts';
 import type { CoordinatorDependencies } from '../request/dependencies.ts';
-import type { ReplicaCall, RequestContext } from '../request/request-driver.ts';
+import type { Answer, ReplicaCall, RequestContext } from '../request/request-driver.ts';
 import type { RequestPlan } from '../request/request-plan.ts';
 import { PlainWrite, type WrittenRecord } from './plain-write.ts';
 import type { Group } from './quorum-groups.ts';
@@ -25,8 +25,10 @@ export interface KeyWrite {
 }
 
 /** How the message to one owner has ended. */
-type Ending =
-  { readonly outcomes: readonly RecordOutcome[] } | { readonly failure: PeerFailure; readonly reason: string };
+type Ending = { readonly at: number } & (
+  | { readonly outcomes: readonly RecordOutcome[] }
+  | { readonly failure: PeerFailure; readonly reason: string }
+);
 
 /**
  * True if a write with this plan may share a message. Hints and relays concern single keys, and the receiver of a range may hold a
@@ -69,7 +71,7 @@ class PageWrite implements Sleeper {
   }
 
   start(): void {
-    const { alarm, peers } = this.#dependencies;
+    const { alarm, clock, peers } = this.#dependencies;
     const { keyspaceId, plan, origin } = this.#keys[0].context;
     const deadline = Math.max(...this.#keys.map(({ context }) => context.deadline));
     const records = this.#keys.map(({ context, write: { record } }) => {
@@ -80,11 +82,14 @@ class PageWrite implements Sleeper {
     for (const effect of this.#machine.start()) {
       if (effect.type !== 'send') throw new TypeError('a page must start with the messages to its owners');
       const { to } = effect;
-      const failed = (failure: PeerFailure, reason: string): void => this.#ended(to, { failure, reason });
+      const failed = (failure: PeerFailure, reason: string): void =>
+        this.#ended(to, { at: clock.monotonicMs(), failure, reason });
       peers.ask({
         ...{ to, message, keyspaceId, epoch: plan.epoch, deadline, origin, quorum: plan, failed },
-        answered: (reply) =>
-          reply.outcomes.length === records.length ? this.#ended(to, reply) : failed('unreachable', 'MALFORMED'),
+        answered: ({ outcomes }) =>
+          outcomes.length === records.length
+            ? this.#ended(to, { at: clock.monotonicMs(), outcomes })
+            : failed('unreachable', 'MALFORMED'),
       });
     }
   }
@@ -96,7 +101,6 @@ class PageWrite implements Sleeper {
   }
 
   #ended(owner: string, ending: Ending): void {
-    const { clock } = this.#dependencies;
     const [{ context, write }] = this.#keys;
     this.#endings.set(owner, ending);
     if (this.#endings.size === context.plan.replicas.length) this.#cancelAlarm();
@@ -105,7 +109,7 @@ class PageWrite implements Sleeper {
       if (alone !== undefined) alone.pass(owner, ending, index);
       else if (!('outcomes' in ending) || ending.outcomes[index]?.outcome !== 'applied') this.#continueAlone(index);
     }
-    for (const effect of this.#machine.acknowledge(owner, write.version, clock.monotonicMs())) this.#answer(effect);
+    for (const effect of this.#machine.acknowledge(owner, write.version, ending.at)) this.#answer(effect);
   }
 
   #cancelAlarm(): void {
@@ -136,6 +140,8 @@ class PageWrite implements Sleeper {
 class ContinuedWrite extends PlainWrite {
   readonly #pageBegunAt: number;
   readonly #callsInPage = new Map<string, ReplicaCall>();
+  /** The receipt needs the time of each reply, which may have arrived before this write began. */
+  readonly #repliedAt = new Map<ReplicaCall, number>();
 
   constructor(dependencies: CoordinatorDependencies, { context, write, done }: KeyWrite, pageBegunAt: number) {
     super(dependencies, context, write, done);
@@ -145,6 +151,7 @@ class ContinuedWrite extends PlainWrite {
   /** @param index the place of this write in the page */
   pass(owner: string, ending: Ending, index: number): void {
     const call = this.#callsInPage.get(owner) as ReplicaCall;
+    this.#repliedAt.set(call, ending.at);
     if ('failure' in ending) call.failed(ending.failure, ending.reason);
     else endRequest(call, this.#replyOf(ending.outcomes[index] as RecordOutcome));
   }
@@ -156,6 +163,10 @@ class ContinuedWrite extends PlainWrite {
 
   protected override begin(now: number): readonly WriteEffect[] {
     return super.begin(this.attempt === 0 ? this.#pageBegunAt : now);
+  }
+
+  protected override onReply(call: ReplicaCall, answer: Answer, now: number): readonly WriteEffect[] {
+    return super.onReply(call, answer, this.#repliedAt.get(call) ?? now);
   }
 
   protected override send(call: ReplicaCall): void {

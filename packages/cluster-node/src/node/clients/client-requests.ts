@@ -18,7 +18,7 @@ import {
   scanWork,
   workOfChange,
   workOfKeys,
-  workOfPage,
+  workOfRestore,
   workOfParts,
   writeWork,
 } from './work.ts';
@@ -119,7 +119,7 @@ export const clientRequests: { readonly [Type in MessageType]?: ClientRequest<Ty
   'restore-page': {
     kind: 'write',
     rights: () => admin,
-    work: ({ records }) => workOfPage(records.length),
+    work: ({ records }) => workOfRestore(records.length),
     serve: serveRestorePage,
   },
   'atomic-change': {

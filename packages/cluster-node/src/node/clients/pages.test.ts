@@ -185,6 +185,36 @@ it('a page is not acknowledged while only one owner has it', async () => {
   expect(await send(keys.map((key) => put(key)))).toMatchObject(keys.map(() => ({ outcome: 'unknown' })));
 });
 
+it('a page of gets does not wait behind pages of writes that wait for a silent owner', async () => {
+  const { cluster, node, third, send } = await ownCluster();
+  await send(keys.map((key) => put(key)));
+  third.intercept = () => undefined;
+  const header = { operationId: 0, epoch: node.topology.epoch, keyspaceId: 1, deadlineMs: 0, stamp: zeroStamp };
+  let answered = 0;
+  for (let page = 0; page < 8; page += 1) {
+    const parts = Array.from({ length: 128 }, (_, index) => {
+      return { operationId: index + 1, deadlineMs: 5000, message: put(`${page} ${index}`, 'a', { w: 3 }) };
+    });
+    node.serve(encodeFrame(header, { type: 'page', parts }), (_, left) => {
+      answered += 1;
+      left();
+    });
+  }
+  await cluster.elapse(10);
+  expect(await send(keys.map(get))).toMatchObject(keys.map(found));
+  expect(answered).toBe(0);
+});
+
+it('the receipt of a key that waits for a silent owner has the latencies of the other owners', async () => {
+  const { third, send } = await ownCluster();
+  third.intercept = () => undefined;
+  const [reply] = (await send(keys.map((key) => put(key, key, { w: 3 })))) as WriteReply[];
+  const durable = reply?.receipt.replicas.filter(({ role, answer }) => role === 'primary' && answer === 'applied');
+  expect(reply?.outcome).toBe('unknown');
+  // The key continues alone after 500 ms of virtual time.
+  expect(durable?.map(({ latencyMs = Infinity }) => latencyMs < 500)).toEqual([true, true]);
+});
+
 it('a page goes key by key to a replica of 0.12.0', async () => {
   const { third, sent, send } = await ownCluster();
   const spy = vi

@@ -35,6 +35,6 @@ export function describeRefused(request: object, work: Work, keyspaceId: number)
 function operationOf({ lane, keys, isOneRound, isWrite }: Work): RefusedRequest['operation'] {
   if (lane === 'scan') return 'scan';
   if (lane === 'write') return isOneRound === true ? 'write' : 'change';
-  if (lane === 'bulk' && isOneRound === true && isWrite === true) return 'write';
+  if (isOneRound === true && isWrite === true) return 'write';
   return keys === undefined ? 'read' : 'change';
 }

@@ -18,7 +18,7 @@ import { ConcurrencyLimit } from './concurrency-limit.ts';
 import { CrowdedKeys } from './crowded-keys.ts';
 import { OverloadState } from './overload-state.ts';
 
-const laneNames = ['read', 'write', 'scan', 'atomic-read', 'atomic-change', 'bulk'] as const;
+const laneNames = ['read', 'write', 'scan', 'atomic-read', 'atomic-change', 'read-page', 'write-page', 'bulk'] as const;
 
 export interface Work {
   readonly lane: (typeof laneNames)[number];

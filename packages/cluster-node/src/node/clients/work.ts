@@ -25,9 +25,13 @@ export function workOfKeys(count: number, keys?: readonly string[]): Work {
   return { lane, cost: Math.max(1, count), keys };
 }
 
-/** A page stays out of the lanes of gets and puts, so that single calls do not wait behind it. */
-export function workOfPage(keys: number, isWrite = true): Work {
-  return { lane: 'bulk', cost: Math.max(1, keys), isOneRound: true, isWrite };
+/** Pages stay out of the lanes of gets and puts, so that single calls do not wait behind them. Nor do reads wait behind writes. */
+export function workOfPage(keys: number, isWrite: boolean): Work {
+  return { lane: isWrite ? 'write-page' : 'read-page', cost: keys, isOneRound: true, isWrite };
+}
+
+export function workOfRestore(records: number): Work {
+  return { lane: 'bulk', cost: Math.max(1, records), isOneRound: true, isWrite: true };
 }
 
 /** A change that only checks its keys holds none. */
