@@ -6,6 +6,7 @@ import { failedForDiskSpace } from '@kv/wire/internal';
 import { afterEach, expect, it, vi } from 'vitest';
 import type { ChangeRequest, ChangeResult } from '../../base/requests.ts';
 import { Handshake } from '../../cluster/calls/handshake.ts';
+import { Responsiveness } from '../../cluster/calls/responsiveness.ts';
 import { defaultStrategies, type Strategies } from '../../node/strategies.ts';
 import { Losses } from '../../replica/ranges/losses.ts';
 import {
@@ -176,6 +177,20 @@ it('a round prepares at a majority while an owner is dead', async () => {
   first.node?.linkLost(third.id);
   expect(await put(newKey(), 'value')).toMatchObject({ outcome: 'applied' });
   expect(sent).not.toContain('conditional');
+});
+
+it.each([
+  ['prepares at a majority', 0, ['prepare', 'accept', 'accept']],
+  ['does not prepare if the lag of the event loops explains that', 20, ['conditional', 'conditional']],
+])('while one owner answers later than the others, a round %s', async (_, lagMs, expected) => {
+  await startWarm();
+  using _lag = vi.spyOn(Responsiveness.prototype, 'lagOf').mockReturnValue(lagMs);
+  third.intercept = (frame, from) => void cluster.time.set(10, () => third.node?.receive(from, frame));
+  for (let count = 0; count < 20; count += 1) await put(newKey(), 'value');
+  await pass(20);
+  sent.length = 0;
+  await put(newKey(), 'value');
+  expect(sent).toEqual(expected);
 });
 
 it('only one change waits for a hung disk of its proposer', async () => {

@@ -109,10 +109,14 @@ export class SpareVoters {
     };
   }
 
-  /** True if one of the voters is far slower than all the others. */
+  /** True if one of the voters is far slower than all the others, and neither its distance nor the lag of the event loops explains that. */
   hasStraggler(voters: readonly string[]): boolean {
-    const now = this.#parts.clock.monotonicMs();
-    return voters.some((voter) => voters.every((other) => other === voter || this.#isSlower(voter, other, now)));
+    const { clock, responsiveness } = this.#parts;
+    const now = clock.monotonicMs();
+    return voters.some((voter) => {
+      const marginMs = responsiveness.timeoutFor(voter, 1, 1);
+      return voters.every((other) => other === voter || this.#isSlower(voter, other, now, marginMs));
+    });
   }
 
   forgetMembers(isGone: IsGone): void {
@@ -120,8 +124,8 @@ export class SpareVoters {
     forgetIn(isGone, this.#measured);
   }
 
-  #isSlower(voter: string, other: string, now: number): boolean {
+  #isSlower(voter: string, other: string, now: number, marginMs = 1): boolean {
     const { latencies } = this.#ranking;
-    return latencies.usualMs(voter, now) > 2 * latencies.usualMs(other, now) + 1;
+    return latencies.usualMs(voter, now) > 2 * latencies.usualMs(other, now) + marginMs;
   }
 }
