@@ -84,6 +84,11 @@ export interface KeyRange {
   readonly to: Uint8Array | undefined;
 }
 
+export interface BoundedRange {
+  readonly gte: Uint8Array;
+  readonly lt: Uint8Array;
+}
+
 /** The contents of a block as stored, possibly compressed. */
 export interface StoredBytes {
   readonly bytes: Uint8Array;

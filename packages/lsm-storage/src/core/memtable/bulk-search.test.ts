@@ -16,12 +16,13 @@ const key = fc
   .map(([start, rest]) => start + rest.join(''));
 const bytes = (hex: string): Uint8Array => Uint8Array.fromHex(hex);
 
-it('finds the nearest keys in both directions, while a memtable of several chunks grows and is truncated', () => {
+it('finds the first and last keys of ranges, while a memtable of several chunks grows and is truncated', () => {
   const round = fc.record({
     written: fc.array(key, { maxLength: 900, size: 'max' }),
-    sought: fc.array(key, { maxLength: 40, size: 'max' }),
+    sought: fc.array(fc.tuple(key, key), { maxLength: 40, size: 'max' }),
     forgotten: fc.nat(200),
   });
+  let mostKeys = 0;
   fc.assert(
     fc.property(fc.array(round, { minLength: 3, maxLength: 3 }), (rounds) => {
       const memtable = new Memtable(new SlabPool(4096, 0), 1);
@@ -29,18 +30,29 @@ it('finds the nearest keys in both directions, while a memtable of several chunk
       for (const { written, sought, forgotten } of rounds) {
         for (const each of written) memtable.add(KIND_PUT, bytes(each), hashKey(bytes(each)), NONE, 0, NONE);
         all = [...all, ...written];
-        const sorted = all.toSorted();
-        const keys = [...sought, ...sorted];
+        const sorted = [...new Set(all)].sort();
+        mostKeys = Math.max(mostKeys, sorted.length);
+        // The ranges between neighbours end exactly at a key, and reach each boundary between two chunks from both sides.
+        const between = sorted.flatMap((each, i) =>
+          [each, `${each}00`].map((gte) => [gte, sorted[i + 2] ?? 'ff'.repeat(50)] as const),
+        );
+        const ranges = [...sought, ...between];
+        const within = ranges.map(([gte, lt]) => sorted.filter((each) => each >= gte && each < lt));
         const nearest = (reverse: boolean) =>
           memtable
-            .nearestTo(keys.map(bytes), reverse)
+            .nearestIn(
+              ranges.map(([gte, lt]) => ({ gte: bytes(gte), lt: bytes(lt) })),
+              reverse,
+            )
             .map((entry) => (entry < 0 ? undefined : memtable.entries.key(entry).toHex()));
-        expect(nearest(false)).toEqual(keys.map((each) => sorted.find((other) => other >= each)));
-        expect(nearest(true)).toEqual(keys.map((each) => sorted.findLast((other) => other < each)));
+        expect(nearest(false)).toEqual(within.map((keys) => keys[0]));
+        expect(nearest(true)).toEqual(within.map((keys) => keys.at(-1)));
         all = all.slice(0, Math.max(0, all.length - forgotten));
         memtable.truncate(all.length);
       }
     }),
-    { numRuns: 6, seed: 1 },
+    { numRuns: 3, seed: 1 },
   );
+  // A chunk has at most 512 keys.
+  expect(mostKeys).toBeGreaterThan(512);
 });

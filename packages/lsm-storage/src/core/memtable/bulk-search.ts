@@ -1,9 +1,10 @@
 /**
- * Searches the sorted index of a memtable for many keys at once. A binary search mostly waits for memory, because each key lies in another
+ * Searches the sorted index of a memtable for many ranges at once. A binary search mostly waits for memory, because each key lies in another
  * page of the slabs. So this class copies the first bytes of all keys into one array, and all searches take each step together, which
  * lets the processor wait for many cache misses at once. A memtable that is never searched this way has no such copy.
  */
 
+import type { BoundedRange } from '../entries/versioned-entry.ts';
 import type { EntryArena } from './entry-arena.ts';
 
 /** The number of four-byte words that are copied of each key. Keys that agree in all of them are compared in the slabs. */
@@ -23,11 +24,12 @@ export class BulkSearch {
   }
 
   /**
-   * Returns for each key the first entry that is not below it, or with `reverse` the last entry below it; -1 if there is none.
+   * Returns the entry with the first key of each range, or with `reverse` the last key; -1 if the range has none.
    * @param chunks see `OrderedEntries.chunks`
    */
-  nearestTo(keys: readonly Uint8Array[], chunks: readonly Entries[], reverse: boolean): number[] {
-    if (chunks.length === 0) return keys.map(() => NONE);
+  nearestIn(ranges: readonly BoundedRange[], chunks: readonly Entries[], reverse: boolean): number[] {
+    if (chunks.length === 0) return ranges.map(() => NONE);
+    const keys = ranges.map(({ gte, lt }) => (reverse ? lt : gte));
     this.#copyNewKeys();
     const sought = wordsOf(keys);
     const firsts = chunks.map((chunk) => chunk[0] as number);
@@ -35,10 +37,14 @@ export class BulkSearch {
     // A key is searched in the last chunk that begins below it, or else in the first chunk.
     const lists = keys.map((_, i) => chunks[Math.max(0, (begun[i] as number) - 1)] as Entries);
     const below = this.#countBelow(keys, sought, lists);
+    const ends = ranges.map(({ gte, lt }) => (reverse ? gte : lt));
+    const endWords = wordsOf(ends);
     return lists.map((list, i) => {
       const at = below[i] as number;
-      if (reverse) return at === 0 ? NONE : (list[at - 1] as number);
-      return at < list.length ? (list[at] as number) : (firsts[begun[i] as number] ?? NONE);
+      const entry = reverse ? list[at - 1] : (list[at] ?? firsts[begun[i] as number]);
+      if (entry === undefined) return NONE;
+      const isBelowEnd = this.#compare(entry, ends, endWords, i) < 0;
+      return isBelowEnd === reverse ? NONE : entry;
     });
   }
 
@@ -80,15 +86,21 @@ export class BulkSearch {
         fetched[i] = words[WORDS * entry] as number;
       }
       for (let i = 0; i < length; i++) {
-        const entry = probed[i] as number;
-        let order = ((fetched[i] as number) >>> 0) - (sought[WORDS * i] as number);
-        for (let word = 1; order === 0 && word < WORDS; word++)
-          order = (words[WORDS * entry + word] as number) - (sought[WORDS * i + word] as number);
-        if (order === 0) order = this.#entries.compareKey(entry, keys[i] as Uint8Array);
+        const first = ((fetched[i] as number) >>> 0) - (sought[WORDS * i] as number);
+        const order = first || this.#compare(probed[i] as number, keys, sought, i);
         if (order < 0) counts[i] = Math.min((lists[i] as Entries).length, (counts[i] as number) + step);
       }
     }
     return counts;
+  }
+
+  /** Compares the key of an entry with `keys[index]`. `sought` holds the words of all `keys`. */
+  #compare(entry: number, keys: readonly Uint8Array[], sought: Uint32Array, index: number): number {
+    for (let word = 0; word < WORDS; word++) {
+      const order = (this.#words[WORDS * entry + word] as number) - (sought[WORDS * index + word] as number);
+      if (order !== 0) return order;
+    }
+    return this.#entries.compareKey(entry, keys[index] as Uint8Array);
   }
 }
 

@@ -6,7 +6,7 @@
 import type { Place } from '../base/byte-reader.ts';
 import { copyBytes } from '../base/bytes.ts';
 import { RangeTombstones } from '../entries/range-tombstones.ts';
-import type { VersionedEntry } from '../entries/versioned-entry.ts';
+import type { BoundedRange, VersionedEntry } from '../entries/versioned-entry.ts';
 import { BulkSearch } from './bulk-search.ts';
 import { EntryArena } from './entry-arena.ts';
 import { EntryWalk } from './entry-walk.ts';
@@ -169,9 +169,9 @@ export class Memtable {
     return new EntryWalk(this.#order, reverse);
   }
 
-  /** See {@link BulkSearch.nearestTo}. */
-  nearestTo(keys: readonly Uint8Array[], reverse: boolean): number[] {
-    return this.#search.nearestTo(keys, this.#order.allChunks(), reverse);
+  /** See {@link BulkSearch.nearestIn}. */
+  nearestIn(ranges: readonly BoundedRange[], reverse: boolean): number[] {
+    return this.#search.nearestIn(ranges, this.#order.allChunks(), reverse);
   }
 
   /** Like {@link Memtable.find}, for the key whose first version is `first`. */

@@ -7,11 +7,11 @@
 
 import { compareBytes } from '../base/bytes.ts';
 import { checkArray, checkBytes, checkedNumber } from '../base/check-arguments.ts';
-import type { CursorStart, FoundEntry } from '../entries/versioned-entry.ts';
+import type { BoundedRange, CursorStart, FoundEntry } from '../entries/versioned-entry.ts';
 import type { DiskReader } from '../io/read-queue.ts';
 import type { StoreVersion } from '../store/store-version.ts';
 import { MergeCursor } from './merge-cursor.ts';
-import { type BoundedRange, nearestKeys } from './nearest-keys.ts';
+import { NearestKeys } from './nearest-keys.ts';
 import { isRunBeyond } from './scan-range.ts';
 
 export interface Interleaving {
@@ -26,6 +26,8 @@ const LOADS_AT_ONCE = 32;
 
 interface Lane {
   readonly range: BoundedRange;
+  /** The position of `range` among all ranges. */
+  readonly index: number;
   cursor: MergeCursor | undefined;
   /** The key of `entry`. Before the cursor is opened, it is a key that no entry of the range precedes. */
   key: Uint8Array;
@@ -36,7 +38,7 @@ interface Lane {
 type OpenLane = Lane & { cursor: MergeCursor };
 
 export class InterleavedCursor {
-  readonly #version: StoreVersion;
+  readonly #nearest: NearestKeys;
   readonly #upTo: number;
   readonly #headBytes: number;
   readonly #reverse: boolean;
@@ -52,14 +54,15 @@ export class InterleavedCursor {
     reverse: boolean,
     reader: DiskReader,
   ) {
-    this.#version = version;
+    this.#nearest = new NearestKeys(version, ranges, reverse, reader);
     this.#upTo = upTo;
     this.#headBytes = headBytes;
     this.#reverse = reverse;
-    for (const [index, key] of nearestKeys(version, ranges, reverse, reader).entries()) {
+    for (let index = 0; index < ranges.length; index++) {
+      const key = this.#nearest.keys[index] ?? 'none';
       if (key === 'none') continue;
       const range = ranges[index] as BoundedRange;
-      const lane = { range, cursor: undefined, key: key === 'unknown' ? range.gte : key, entry: undefined };
+      const lane = { range, index, cursor: undefined, key: key === 'unknown' ? range.gte : key, entry: undefined };
       if (key === 'unknown') this.#open(lane);
       else this.#insert(lane);
     }
@@ -100,7 +103,8 @@ export class InterleavedCursor {
     // Cache the first block of each range: most ranges yield few entries, so these blocks are nearly all that this cursor reads.
     const start: CursorStart = { key: reverse ? range.lt : range.gte, inclusive: !reverse, reverse, caches: true };
     const isBeyond = (key: Uint8Array): boolean => this.#isBeyond(range, key);
-    lane.cursor = new MergeCursor(this.#version, start, this.#upTo, (run) => isRunBeyond(run, isBeyond, reverse));
+    const sources = this.#nearest.sourcesOf(lane.index);
+    lane.cursor = new MergeCursor(sources, start, this.#upTo, (run) => isRunBeyond(run, isBeyond, reverse));
     this.#pending.push(lane as OpenLane);
   }
 

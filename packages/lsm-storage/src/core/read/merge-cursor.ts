@@ -17,6 +17,8 @@ import type { StoreVersion } from '../store/store-version.ts';
 /** Returns the range tombstone of a source that covers the key, or `undefined`. */
 type Covers = ((key: Uint8Array) => KeyRange | undefined) | undefined;
 
+export type MergedSources = Pick<StoreVersion, 'memtables' | 'runs'>;
+
 type Source = MemtableCursor | RunCursor | FragmentsCursor;
 
 export class MergeCursor {
@@ -29,7 +31,7 @@ export class MergeCursor {
 
   /** Ignores entries with a sequence above `upTo`. Skips the runs for which `isBeyond` is true: they lie past the end of the scan. */
   constructor(
-    version: StoreVersion,
+    version: MergedSources,
     start: CursorStart,
     upTo: number,
     isBeyond: (run: RunDescription) => boolean = () => false,

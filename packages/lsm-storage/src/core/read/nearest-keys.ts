@@ -4,54 +4,64 @@
  */
 
 import { compareBytes } from '../base/bytes.ts';
+import type { BoundedRange } from '../entries/versioned-entry.ts';
 import type { DiskReader } from '../io/read-queue.ts';
-import type { Memtable } from '../memtable/memtable.ts';
 import type { Run } from '../sorted-run/run.ts';
-import type { StoreVersion } from '../store/store-version.ts';
-
-export interface BoundedRange {
-  readonly gte: Uint8Array;
-  readonly lt: Uint8Array;
-}
+import type { MergedSources } from './merge-cursor.ts';
 
 /** `none`: the range has no key. `unknown`: only a cursor can tell, because a block must be loaded or the search leaves its page. */
 type Nearest = Uint8Array | 'none' | 'unknown';
 
-/** Returns the nearest key of each range. It may be deleted, or too new for the caller. But a cursor returns no key before it. */
-export function nearestKeys(
-  { memtables, runs }: StoreVersion,
-  ranges: readonly BoundedRange[],
-  reverse: boolean,
-  reader: DiskReader,
-): Nearest[] {
-  const nearest = ranges.map((): Nearest => 'none');
-  for (const run of runs) {
-    for (let i = 0; i < ranges.length; i++) {
-      if (nearest[i] === 'unknown') continue;
-      nearest[i] = nearer(nearest[i] as Nearest, inRun(run, ranges[i] as BoundedRange, reverse, reader), reverse);
+export class NearestKeys {
+  /** The nearest key of each range. It may be deleted, or too new for the caller. But a cursor returns no key before it. */
+  readonly keys: Nearest[];
+  readonly #sources: MergedSources;
+  /** Is 1 where a source has no key in a range. It has one row for each run, and then one for each memtable. */
+  readonly #lacks: Uint8Array;
+
+  constructor(sources: MergedSources, ranges: readonly BoundedRange[], reverse: boolean, reader: DiskReader) {
+    const { memtables, runs } = sources;
+    const keys = ranges.map((): Nearest => 'none');
+    const lacks = new Uint8Array((runs.length + memtables.length) * ranges.length);
+    let row = 0;
+    for (const run of runs) {
+      for (let i = 0; i < ranges.length; i++) {
+        if (keys[i] === 'unknown') continue;
+        const key = inRun(run, ranges[i] as BoundedRange, reverse, reader);
+        if (key === 'none') lacks[row + i] = 1;
+        else keys[i] = nearer(keys[i] as Nearest, key, reverse);
+      }
+      row += ranges.length;
     }
-  }
-  const starts = ranges.map(({ gte, lt }) => (reverse ? lt : gte));
-  for (const memtable of memtables) {
-    const found = memtable.nearestTo(starts, reverse);
-    for (let i = 0; i < ranges.length; i++) {
-      const key = keyWithin(memtable, found[i] as number, ranges[i] as BoundedRange, reverse);
-      nearest[i] = nearer(nearest[i] as Nearest, key, reverse);
+    for (const memtable of memtables) {
+      const found = memtable.nearestIn(ranges, reverse);
+      for (let i = 0; i < ranges.length; i++) {
+        const entry = found[i] as number;
+        if (entry < 0) lacks[row + i] = 1;
+        else keys[i] = nearer(keys[i] as Nearest, memtable.entries.key(entry), reverse);
+      }
+      row += ranges.length;
     }
+    this.keys = keys;
+    this.#sources = sources;
+    this.#lacks = lacks;
   }
-  return nearest;
+
+  /** Returns the sources that a cursor over the range at `index` must merge: those that may have a key in it, or may delete one. */
+  sourcesOf(index: number): MergedSources {
+    const { memtables, runs } = this.#sources;
+    const mayHave = (row: number): boolean => this.#lacks[row * this.keys.length + index] === 0;
+    return {
+      runs: runs.filter(({ ranges }, row) => mayHave(row) || ranges.length > 0),
+      memtables: memtables.filter(({ ranges }, row) => mayHave(runs.length + row) || !ranges.isEmpty),
+    };
+  }
 }
 
 function nearer(a: Nearest, b: Nearest, reverse: boolean): Nearest {
   if (a === 'unknown' || b === 'unknown') return 'unknown';
   if (a === 'none' || b === 'none') return a === 'none' ? b : a;
   return compareBytes(a, b) < 0 === reverse ? b : a;
-}
-
-function keyWithin({ entries }: Memtable, entry: number, { gte, lt }: BoundedRange, reverse: boolean): Nearest {
-  if (entry < 0) return 'none';
-  const isWithin = reverse ? entries.compareKey(entry, gte) >= 0 : entries.compareKey(entry, lt) < 0;
-  return isWithin ? entries.key(entry) : 'none';
 }
 
 function inRun(run: Run, { gte, lt }: BoundedRange, reverse: boolean, reader: DiskReader): Nearest {
