@@ -78,7 +78,10 @@ export class PermanentFailures {
       this.#isOpen = false;
       return;
     }
-    this.#retire(random.pick(members));
+    // A cluster of two has one voter. Its loss needs `kv recover`, which the scenario `recovery` covers.
+    const picked = random.pick(members);
+    const isOnlyVoter = picked.node !== undefined && picked.node.topology.state.voters.join() === picked.node.id;
+    this.#retire((isOnlyVoter ? members.find((other) => other !== picked) : undefined) ?? picked);
   }
 
   #retire(dead: SimulatedNode): void {
