@@ -34,7 +34,8 @@ export interface ReplicaClaim {
 interface Held {
   readonly version: Version;
   readonly expiresBy?: number;
-  /** When this version was first claimed. */
+  /** When this version was first claimed, and when last. */
+  readonly since: number;
   readonly at: number;
   readonly replica: string;
 }
@@ -59,7 +60,7 @@ export class ReplicaMemory {
   reported({ replica, copy = replica, key, version, at }: ReplicaClaim): void {
     const before = this.#highest.get(`${copy} ${key}`)?.version;
     if (version !== undefined && (before === undefined || compareVersions(version, before) > 0)) {
-      this.#highest.set(`${copy} ${key}`, { version, at, replica });
+      this.#highest.set(`${copy} ${key}`, { version, since: at, at, replica });
     }
   }
 
@@ -71,7 +72,7 @@ export class ReplicaMemory {
       return;
     }
     if (before !== undefined && (version === undefined || compareVersions(version, before.version) < 0)) {
-      if (claim.pagedSince !== undefined && claim.pagedSince <= before.at) return;
+      if (claim.pagedSince !== undefined && claim.pagedSince <= before.since) return;
       // The newer version stays on record, so a read that finds the older one is still a violation.
       if (claim.mayNotBeStored === true && this.#mayBePurged(key, before.version)) return;
       const now = version === undefined ? 'nothing' : shortVersion(version);
@@ -82,10 +83,8 @@ export class ReplicaMemory {
       if (isSame && expiresAt > latest) {
         this.#violated(claim, before, `lets ${shortVersion(version)} expire at ${expiresAt}`, `was told ${latest}`);
       }
-      this.#highest.set(`${copy} ${key}`, {
-        ...(isSame ? before : { version, at, replica }),
-        expiresBy: Math.min(latest, expiresBy),
-      });
+      const since = isSame ? before.since : at;
+      this.#highest.set(`${copy} ${key}`, { version, since, at, replica, expiresBy: Math.min(latest, expiresBy) });
     }
   }
 

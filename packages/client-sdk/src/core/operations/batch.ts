@@ -90,7 +90,7 @@ export interface CopiedWrite {
   readonly take: () => () => Promise<WriteResult>;
 }
 
-/** @throws KvError SOME_FAILED, and the errors of `items` */
+/** @param atOnce applies to a list, which is in memory already @throws KvError SOME_FAILED, and the errors of `items` */
 export async function writeAll<Item>(
   items: Many<Item>,
   copy: (item: Item) => CopiedWrite,
@@ -103,7 +103,7 @@ export async function writeAll<Item>(
     return take;
   };
   const outcomes = isAsync(items)
-    ? await settleStream(items, noted, keys, atOnce)
+    ? await settleStream(items, noted, keys)
     : await settleAll(copied(items, noted), (take) => take(), atOnce);
   return resultsOf(outcomes, keys, true);
 }
@@ -130,7 +130,6 @@ async function settleStream<Item, Result>(
   items: AsyncIterable<Item>,
   copy: (item: Item) => () => () => Promise<Result>,
   keys: readonly Key[],
-  atOnce: AtOnce,
 ): Promise<Outcome<Result>[]> {
   const all: Promise<Outcome<Result>>[] = [];
   let inFlight = 0;
@@ -143,7 +142,7 @@ async function settleStream<Item, Result>(
     for await (const item of items) {
       all.push(settle(taken(copy(item))).finally(ended));
       inFlight += 1;
-      while (inFlight >= atOnce()) await new Promise<void>((resolve) => (hasRoom = resolve));
+      if (inFlight === concurrency) await new Promise<void>((resolve) => (hasRoom = resolve));
     }
   } catch (error) {
     throw withWriteError(error, failureOf(await Promise.all(all), keys, true));
