@@ -170,7 +170,7 @@ it('an owner that misses a page gets its keys as hints, and the other owners get
 
 it('a key that every owner refuses is rejected, and the other keys of its page are applied', async () => {
   const { send } = await ownCluster();
-  const { write } = Replica.prototype;
+  const write = Reflect.get(Replica.prototype, 'write');
   using _ = vi.spyOn(Replica.prototype, 'write').mockImplementation(function (this: Replica, ...given) {
     if (given[0].key[0] === bytesOf('c')[0]) given[3]('DISK_FULL');
     else write.apply(this, given);

@@ -16,14 +16,14 @@ const key = fc
   .map(([start, rest]) => start + rest.join(''));
 const bytes = (hex: string): Uint8Array => Uint8Array.fromHex(hex);
 
-it('finds the first and last keys of ranges, while a memtable of several chunks grows and is truncated', () => {
+it('finds the first and last keys of ranges, while a memtable of several chunks grows and is truncated', async () => {
   const round = fc.record({
     written: fc.array(key, { maxLength: 900, size: 'max' }),
     sought: fc.array(fc.tuple(key, key), { maxLength: 40, size: 'max' }),
     forgotten: fc.nat(200),
   });
   let mostKeys = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(round, { minLength: 3, maxLength: 3 }), (rounds) => {
       const memtable = new Memtable(new SlabPool(4096, 0), 1);
       let all: string[] = [];
