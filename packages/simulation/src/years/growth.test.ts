@@ -26,6 +26,7 @@ describe('checkGrowth', () => {
   it('lets a node hold a few earlier rings, but not ever more', () => {
     const rings = (count: number): Figure => ({ unit: 'entries', value: 32 * count, largest: 8 });
     expect(found('a node: Placement.owners', rings(2), rings(4))).toEqual([]);
+    expect(found('a node: Placement$1.owners', rings(2), rings(4))).toEqual([]);
     expect(found('a node: Placement.owners', rings(9), rings(9))).toEqual([expect.stringContaining('288 entries')]);
   });
 

@@ -70,7 +70,9 @@ const namedBounds: readonly NamedBound[] = [
 
 export function checkGrowth(first: Figures, second: Figures): Violation[] {
   return [...second].flatMap(([name, { unit, value, largest = value }]) => {
-    const bound = namedBounds.find(({ figure }) => figure.test(name));
+    // A bundler numbers the classes that have the same name.
+    const nameInSource = name.replaceAll(/\$\d+/g, '');
+    const bound = namedBounds.find(({ figure }) => figure.test(nameInSource));
     if (bound !== undefined) {
       const bounded = bound.isTotal ? value : largest;
       const message = `${name}: ${bounded} ${unit} exceed the bound of ${bound.max} for ${bound.of}`;
