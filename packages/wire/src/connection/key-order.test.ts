@@ -46,6 +46,25 @@ describe('runInKeyOrder', () => {
     );
   });
 
+  it('begins no operation while more run than a lowered limit allows', async () => {
+    let limit = 3;
+    const running: (() => void)[] = [];
+    const results = runInKeyOrder(
+      Array.from({ length: 5 }, () => undefined),
+      () => limit,
+      (index) => new Promise((end) => running.push(() => end(index))),
+    );
+    limit = 1;
+    const counts: number[] = [];
+    while (running.length > 0) {
+      counts.push(running.length);
+      running.shift()!();
+      await turn();
+    }
+    expect(counts).toEqual([3, 2, 1, 1, 1]);
+    expect(await results).toEqual([0, 1, 2, 3, 4]);
+  });
+
   it('rejects if an operation does', async () => {
     const defect = new Error('a defect');
     await expect(

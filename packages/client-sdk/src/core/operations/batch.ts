@@ -40,8 +40,8 @@ export function checkedPair<Pair>(pair: Pair): Pair {
 }
 
 /**
- * The maximum number of operations of one batch that run at once, unless they fill pages. A higher value uses large clusters better, but keeps more memory in
- * flight.
+ * The number of operations of one batch that run at once, unless the client has spare room for pages. A higher value uses large
+ * clusters better, but keeps more memory in flight.
  */
 export const concurrency = 64;
 
@@ -90,7 +90,10 @@ export interface CopiedWrite {
   readonly take: () => () => Promise<WriteResult>;
 }
 
-/** @param atOnce applies to a list, which is in memory already @throws KvError SOME_FAILED, and the errors of `items` */
+/**
+ * @param atOnce the limit for a list, which is in memory already. A stream is read at most {@link concurrency} items ahead
+ * @throws KvError SOME_FAILED, and the errors of `items`
+ */
 export async function writeAll<Item>(
   items: Many<Item>,
   copy: (item: Item) => CopiedWrite,
