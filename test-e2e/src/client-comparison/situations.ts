@@ -123,9 +123,10 @@ export const situations: readonly Situation[] = [
     run: (program) => atIntervals(program, 60, 50, (n) => program.strong.set('state', n, { timeoutMs: 2000 })),
   },
   {
+    // About two of five calls must fail. Near the nodes' capacity, chance decides how many do. So slow the nodes down if writes get cheaper.
     name: 'overload/timeouts',
     seeds: 3,
-    slowdown: 200,
+    slowdown: 250,
     prepare: warmUp,
     run: (program) => atIntervals(program, 300, 16, (n) => newWrite(program, n, { timeoutMs: 2000 })),
   },
