@@ -2,11 +2,11 @@
  * Simulates a member that never comes back: its process ends during the run, or it cannot start on its damaged disk.
  * The others are asked to remove it, or to replace it with a new server. They refuse until they consider it down.
  */
-import type { ClusterNode } from '@kv/cluster-node';
 import type { Recruit, SimulatedCluster } from '../cluster/simulated-cluster.ts';
 import type { SimulatedNode } from '../cluster/simulated-node.ts';
 import type { SeededRandom } from '../world/kernel/seeded-random.ts';
 import type { World } from '../world/world.ts';
+import { askUntilSettled, type MemberChange } from './member-requests.ts';
 
 export interface PermanentFailuresDependencies {
   readonly world: World;
@@ -18,10 +18,7 @@ export interface PermanentFailuresDependencies {
   readonly byOperator?: boolean;
 }
 
-type MemberChange = Parameters<ClusterNode['changeMembers']>[0];
-
-const askEveryMs = 3000;
-const timeoutMs = 2500;
+const lookEveryMs = 3000;
 
 export class PermanentFailures {
   readonly #dependencies: PermanentFailuresDependencies;
@@ -68,7 +65,7 @@ export class PermanentFailures {
   #look(): void {
     const dead = this.#leftOut;
     if (dead !== undefined) this.#retire(dead);
-    else if (this.#watchesDisks) this.#dependencies.world.scheduler.after(askEveryMs, () => this.#look());
+    else if (this.#watchesDisks) this.#dependencies.world.scheduler.after(lookEveryMs, () => this.#look());
   }
 
   #choose(): void {
@@ -94,7 +91,7 @@ export class PermanentFailures {
 
   /** @param replacement the server that gets the dead member's ranges. Absent: the other members share them. */
   #ask(dead: SimulatedNode, replacement: Recruit | undefined): void {
-    const { world, cluster, random, byOperator = false } = this.#dependencies;
+    const { cluster, byOperator = false } = this.#dependencies;
     const { name } = dead.machine;
     // Remove the node as healing does, because a second node may be stopped permanently. Healing continues in that
     // case, but unlike an operator it never accepts the loss of a majority.
@@ -102,27 +99,20 @@ export class PermanentFailures {
       replacement === undefined
         ? { kind: 'remove', name, isHealing: !byOperator }
         : { kind: 'join', member: { ...replacement, weight: 1 }, instead: name };
-    const asked = random.pick([...cluster.nodes.values()]).node;
-    let isOver = false;
-    const end = (next: () => void): void => {
-      if (!isOver) next();
-      isOver = true;
-    };
-    world.scheduler.after(askEveryMs, () => end(() => this.#ask(dead, replacement)));
-    if (asked?.ready !== true) return;
-    asked.changeMembers(change, timeoutMs, (result) => {
+    askUntilSettled(this.#dependencies, change, (result) => {
       const refusal = result.outcome === 'refused' ? result.error.code : undefined;
       // The removal may be refused because other nodes are leaving at the same time. Replace the node instead.
-      if (refusal === 'TOO_FEW_MEMBERS') end(() => this.#ask(dead, cluster.drawMember()));
+      if (refusal === 'TOO_FEW_MEMBERS') this.#ask(dead, cluster.drawMember());
       // A member that was leaving may be gone already.
-      if (refusal === 'UNKNOWN_MEMBER' && replacement !== undefined) end(() => this.#ask(dead, undefined));
-      if (result.outcome !== 'changed' && !(refusal === 'UNKNOWN_MEMBER' && replacement === undefined)) return;
-      end(() => {
+      else if (refusal === 'UNKNOWN_MEMBER' && replacement !== undefined) this.#ask(dead, undefined);
+      else if (result.outcome !== 'changed' && refusal !== 'UNKNOWN_MEMBER') return false;
+      else {
         cluster.dismiss(dead);
         if (result.outcome === 'changed' && replacement !== undefined)
           cluster.recruit(replacement).join(result.topology);
         this.#isOpen = false;
-      });
+      }
+      return true;
     });
   }
 }

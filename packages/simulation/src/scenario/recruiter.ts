@@ -2,11 +2,12 @@
  * Makes servers join during the workload and the faults. Each server asks random serving nodes until it is accepted, and then starts.
  * Sometimes it crashes soon afterwards. If no partition is left for a new server, the partitions split.
  */
-import { hostOf, nameOf, type Recruit, type SimulatedCluster } from '../cluster/simulated-cluster.ts';
+import { hostOf, nameOf, type SimulatedCluster } from '../cluster/simulated-cluster.ts';
 import type { SimulatedNode } from '../cluster/simulated-node.ts';
 import { processCrash } from '../world/disk/crash.ts';
 import type { SeededRandom } from '../world/kernel/seeded-random.ts';
 import type { World } from '../world/world.ts';
+import { askUntilSettled } from './member-requests.ts';
 
 export interface RecruiterDependencies {
   readonly world: World;
@@ -20,8 +21,6 @@ export interface RecruiterDependencies {
 
 const maxRecruits = 2;
 const maxNeighbours = 3;
-const askEveryMs = 3000;
-const timeoutMs = 2500;
 
 export class Recruiter {
   /** The names of the servers that will join. */
@@ -45,7 +44,7 @@ export class Recruiter {
   begin(durationMs: number): void {
     const { world, random } = this.#dependencies;
     for (let number = 0; number < this.names.length; number += 1) {
-      world.scheduler.after(random.between(0, durationMs), () => this.#ask(undefined));
+      world.scheduler.after(random.between(0, durationMs), () => this.#ask());
     }
   }
 
@@ -54,30 +53,21 @@ export class Recruiter {
     return this.#waiting === 0;
   }
 
-  /** @param identity the node identity from an earlier try, to use again */
-  #ask(identity: Recruit | undefined): void {
+  #ask(): void {
     const { world, cluster, random, onlyAmbushes } = this.#dependencies;
-    const member = identity ?? cluster.drawMember();
-    const asked = random.pick([...cluster.nodes.values()]).node;
-    let isOver = false;
-    const end = (next: () => void): void => {
-      if (!isOver) next();
-      isOver = true;
-    };
-    world.scheduler.after(askEveryMs, () => end(() => this.#ask(member)));
-    if (asked?.ready !== true) return;
-    asked.changeMembers({ kind: 'join', member }, timeoutMs, (result) => {
+    const member = cluster.drawMember();
+    askUntilSettled(this.#dependencies, { kind: 'join', member }, (result) => {
       // The join is refused if a keyspace would have more replicas than there are servers. Then other nodes try, until
       // one has a server of its own.
-      if (result.outcome === 'refused' && result.error.code === 'TOO_FEW_MEMBERS') end(() => this.#ask(undefined));
-      if (result.outcome !== 'changed') return;
-      end(() => {
-        this.#waiting -= 1;
-        const node = cluster.recruit(member);
-        node.join(result.topology);
-        if (!onlyAmbushes && random.chance(0.5))
-          world.scheduler.after(random.logBetween(1, 10_000), () => this.#restart(node));
-      });
+      const needsOwnServer = result.outcome === 'refused' && result.error.code === 'TOO_FEW_MEMBERS';
+      if (needsOwnServer) this.#ask();
+      if (result.outcome !== 'changed') return needsOwnServer;
+      this.#waiting -= 1;
+      const node = cluster.recruit(member);
+      node.join(result.topology);
+      if (!onlyAmbushes && random.chance(0.5))
+        world.scheduler.after(random.logBetween(1, 10_000), () => this.#restart(node));
+      return true;
     });
   }
 

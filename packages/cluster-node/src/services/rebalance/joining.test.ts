@@ -40,6 +40,19 @@ async function expectDisksInOrder(): Promise<void> {
 }
 
 describe('a member that joins', () => {
+  it('learns from a repeated request that its join is committed, even if the voters no longer answer in time', async () => {
+    const first = await started();
+    const [id, otherId] = ['00000000-0000-4000-8000-0000000000a1', '00000000-0000-4000-8000-0000000000a2'];
+    const join = (more = {}) =>
+      cluster.changeMembers(first, { kind: 'join', member: { id, address: 'new:1', weight: 1, ...more } });
+    expect((await join()).outcome).toBe('changed');
+    for (const other of cluster.members.slice(1)) cluster.cut(first, other);
+    const members = expect.arrayContaining([expect.objectContaining({ id })]) as unknown;
+    expect(await join()).toMatchObject({ outcome: 'changed', topology: { members } });
+    expect((await join({ address: 'new:2' })).outcome).toBe('unavailable');
+    expect((await join({ id: otherId })).outcome).toBe('unavailable');
+  });
+
   it('receives its share of each keyspace while all are read and written, and no request fails', {
     tags: 'thorough',
   }, async () => {

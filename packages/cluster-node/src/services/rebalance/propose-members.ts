@@ -48,7 +48,9 @@ export function proposeMembers(
     const changed = atOnce(changedInSteps(parts, present, asked));
     return changed === present ? current : changed;
   };
-  const decided = (result: TopologyChangeResult): void => {
+  const decided = (answer: TopologyChangeResult): void => {
+    const isUndecided = answer.outcome === 'unavailable' || answer.outcome === 'unknown';
+    const result = (isUndecided && committedJoin(topology().state, change)) || answer;
     if (warning === undefined || result.outcome !== 'changed') return done(result);
     log.warn('writes-at-risk', { warning });
     done({ ...result, warning });
@@ -70,6 +72,18 @@ export function proposeMembers(
   // `next` runs synchronously when the voters have answered, so the ring is computed ahead, in time slices. An error
   // here is ignored, because the voters' topology may allow the change.
   void topologyAfter(parts, topology().state, change).then(decideIfRoom, decide);
+}
+
+/**
+ * Returns the result of a join that this member has seen committed. Voters that are slower than the timeout would leave each repeated
+ * request undecided, and the cluster would wait for a member that never starts.
+ */
+function committedJoin(topology: TopologyState, change: MemberChange): TopologyChangeResult | undefined {
+  if (change.kind !== 'join') return undefined;
+  const isMember = topology.members.some(
+    ({ id, address }) => id === change.member.id && address === change.member.address,
+  );
+  return isMember ? { outcome: 'changed', topology, behind: [] } : undefined;
 }
 
 /** Returns the names of the lost members if the voters cannot decide on the change without them. */
