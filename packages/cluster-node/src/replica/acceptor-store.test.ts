@@ -186,6 +186,17 @@ describe('a stored acceptor', () => {
     await engine.close();
   });
 
+  it('refuses a conditional accept without a base if a purge may have removed the record', async () => {
+    const answers: unknown[] = [];
+    for (const purgedUpToMs of [0, 5]) {
+      const { store, engine, watermarks } = await open(new CrashableFileSystem(), new MemoryManifest());
+      await new Promise((done) => watermarks.raise(place, { ms: purgedUpToMs, counter: 0 }, done));
+      answers.push(await new Promise((done) => store.serve(place, { ...toAccept(9), base: {} }, done, refuse)));
+      await engine.close();
+    }
+    expect(answers).toMatchObject([{ outcome: 'accepted' }, { outcome: 'outbid' }]);
+  });
+
   it('puts accepted values into the hash tree, but not promises without a value', async () => {
     const { store, trees, engine, watermarks, deletions } = await open(new CrashableFileSystem(), new MemoryManifest());
     await trees.buildAll((piece) => piece());

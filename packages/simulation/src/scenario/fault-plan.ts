@@ -363,7 +363,7 @@ export function drawAmbush(random: SeededRandom, { at }: Span): AmbushEpisode {
   };
 }
 
-/** Conditional accepts are rare while all is well, and the next step follows soon. */
+/** The ambush lets few messages pass, because conditional accepts are rare beside other faults. It strikes soon, before the next step. */
 function drawRoundAmbush(random: SeededRandom, span: Span): AmbushEpisode {
   const [message, passing, afterMs] = [random.pick(roundMessages), random.integer(0, 3), random.logBetween(0.01, 10)];
   return { ...drawAmbush(random, span), message, passing, afterMs };

@@ -35,9 +35,9 @@ const full = new Set<TestMember>();
 
 afterEach(() => cluster.close());
 
-async function startWarm(planted: Partial<Strategies> = {}): Promise<void> {
+async function startWarm(planted: Partial<Strategies> = {}, settings: object = {}): Promise<void> {
   full.clear();
-  await start({ diskSpace: (member) => ({ free: full.has(member) ? 1 : 1e8, total: 1e8 }) }, planted);
+  await start({ diskSpace: (member) => ({ free: full.has(member) ? 1 : 1e8, total: 1e8 }), ...settings }, planted);
   hooks.hopMs = 1;
   [first, second, third] = cluster.placesOf('a').owners as [TestMember, TestMember, TestMember];
   const all = Array.from({ length: 300 }, (_, index) => `key ${index}`);
@@ -98,6 +98,18 @@ it('a proposer that has missed a value prepares, and reports the conflict with t
   const result = await put(key, 'other', { condition: { type: 'absent' } });
   expect(result).toMatchObject({ outcome: 'conflict', current: { value: bytes('missed') } });
   expect(sent).toEqual(['conditional', 'conditional', 'prepare', 'prepare', 'accept', 'accept']);
+  expect(await get(first, key)).toBe('missed');
+});
+
+it('a change that both other owners have refused counts as not made, although it fitted the old copy of its proposer', async () => {
+  await startWarm();
+  const key = newKey();
+  const operation = { ms: cluster.time.wallMs(), counter: 0, actor: 'c'.repeat(32) };
+  await pass(5);
+  for (let count = 0; count < 70; count += 1) await putBesideFirst(key, 'missed');
+  // The client repeats only a forgotten change with a new id.
+  expect(await put(key, 'late', { operation })).toMatchObject({ outcome: 'unknown', reason: 'forgotten' });
+  expect(sent.slice(0, 3)).toEqual(['conditional', 'conditional', 'prepare']);
   expect(await get(first, key)).toBe('missed');
 });
 
@@ -191,6 +203,32 @@ it.each([
   sent.length = 0;
   await put(newKey(), 'value');
   expect(sent).toEqual(expected);
+});
+
+it('a round prepares at a majority if one owner is in a distant data centre', async () => {
+  await startWarm({}, { dataCentres: ['near', 'near', 'far'] });
+  const [near, , far] = cluster.members as [TestMember, TestMember, TestMember];
+  for (const member of cluster.members) {
+    member.intercept = (frame, from) =>
+      member === far || from === far.id
+        ? void cluster.time.set(30, () => member.node?.receive(from, frame))
+        : member.node?.receive(from, frame);
+  }
+  hooks.hopMs = 5;
+  await pass(8000);
+  const here = { condition: { type: 'test', holds: () => true } } as const;
+  for (let count = 0; count < 20; count += 1) await put(newKey(), 'value', here, near);
+  await pass(100);
+  sent.length = 0;
+  await put(newKey(), 'value', here, near);
+  expect(sent).toEqual(['prepare', 'accept', 'accept']);
+});
+
+it('a round prepares at a majority while an owner is starved of CPU time', async () => {
+  await startWarm();
+  using _ = vi.spyOn(Responsiveness.prototype, 'isStarved').mockImplementation((member) => member === third.id);
+  expect(await put(newKey(), 'value')).toMatchObject({ outcome: 'applied' });
+  expect(sent).toEqual(['prepare', 'accept', 'accept']);
 });
 
 it('only one change waits for a hung disk of its proposer', async () => {

@@ -73,7 +73,8 @@ export class Proposer {
     let isProposed = false;
     let tried: Parameters<Retry>[1] | undefined;
     let isEnded = false;
-    const change: Proposal['change'] = (current) => {
+    const change: Proposal['change'] = (current, isUnstored) => {
+      isProposed &&= !isUnstored;
       const { next, result } = operation.apply(current);
       latest = result;
       if (operation.effects.includes(result.outcome)) {

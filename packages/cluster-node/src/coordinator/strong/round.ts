@@ -14,8 +14,9 @@ export interface Proposal {
   /**
    * Returns the next value of the key. `current` is the value after the changes before this one. To write nothing, it returns `current`
    * itself. It is called once in each attempt of a round (see `RegisterOperation`), and has to remember the result of its last call.
+   * @param isUnstored true if no voter has stored any value that an earlier call returned, and none will
    */
-  readonly change: (current: RegisterValue | undefined) => RegisterValue | undefined;
+  readonly change: (current: RegisterValue | undefined, isUnstored: boolean) => RegisterValue | undefined;
   /** The memory that the proposal holds while it is queued. */
   readonly bytes: number;
   /** True for a deletion, and for a step that ends an atomic change. Both are applied even on a full disk. */
@@ -111,7 +112,7 @@ export class Round {
   change(current: RegisterValue | undefined): Change<RegisterValue, undefined> {
     let value = current;
     for (const waiting of this.batch) {
-      value = waiting.job.change(value);
+      value = waiting.job.change(value, this.accepts.areAllRefused && waiting.job.isReplanned !== true);
       waiting.held = value;
     }
     return { next: value === current ? undefined : value, result: undefined };

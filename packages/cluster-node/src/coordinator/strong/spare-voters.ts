@@ -109,12 +109,15 @@ export class SpareVoters {
     };
   }
 
-  /** True if one of the voters is far slower than all the others, and neither its distance nor the lag of the event loops explains that. */
+  /**
+   * True if one of the voters is far slower than all the others, and the lag of the event loops does not explain that. A distant voter counts
+   * too, because the other two would have to sync one after the other.
+   */
   hasStraggler(voters: readonly string[]): boolean {
-    const { clock, responsiveness } = this.#parts;
+    const { clock, links, responsiveness } = this.#parts;
     const now = clock.monotonicMs();
     return voters.some((voter) => {
-      const marginMs = responsiveness.timeoutFor(voter, 1, 1);
+      const marginMs = responsiveness.timeoutFor(voter, 1, 1) - links.roundTripMs(voter);
       return voters.every((other) => other === voter || this.#isSlower(voter, other, now, marginMs));
     });
   }
