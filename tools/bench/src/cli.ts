@@ -12,6 +12,7 @@ import { keysSuite } from './keys/keys-suite.ts';
 import { latencySuite } from './latency/latency-suite.ts';
 import { overloadSuite } from './overload/overload-suite.ts';
 import { alignColumns } from './report/formatting.ts';
+import { routineSuite } from './routine/routine-suite.ts';
 import { scaleSuite } from './scale/scale-suite.ts';
 import { scrubSuite } from './scrub/scrub-suite.ts';
 import { skewSuite } from './skew/skew-suite.ts';
@@ -24,6 +25,7 @@ import { zonesSuite } from './zones/zones-suite.ts';
 const suites: readonly AnySuite[] = [
   clusterSuite,
   latencySuite,
+  routineSuite,
   overloadSuite,
   growthSuite,
   keysSuite,

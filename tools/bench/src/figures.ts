@@ -8,6 +8,7 @@ import { findWorkload } from './cluster/workloads/all-workloads.ts';
 import { plotElastic } from './elastic/elastic-plot.ts';
 import { type ElasticReport, makeElasticTables } from './elastic/elastic-report.ts';
 import { type LatencyReport, makeLatencyTable, plotLatency } from './latency/latency-report.ts';
+import { makeRoutineTable, type RoutineReport } from './routine/routine-report.ts';
 import { makeScaleTable, plotScale, type ScaleReport } from './scale/scale-report.ts';
 import { makeSkewTable, type SkewReport } from './skew/skew-suite.ts';
 import { makeStorageTable } from './storage/report/figures-table.ts';
@@ -33,6 +34,7 @@ const report = JSON.parse(readFileSync(file, 'utf8')) as
   | ClusterReport
   | ElasticReport
   | LatencyReport
+  | RoutineReport
   | ScaleReport
   | SkewReport
   | StorageReport
@@ -55,6 +57,8 @@ if (report.suite === 'autoscale') {
   const versions = Object.fromEntries(Object.entries(report.versions).filter(([name]) => name !== 'baseline'));
   writeTable('tools/bench/README.md', `${plot}\n\n${makeLatencyTable({ ...report, rows, versions })}`, 'latency');
   writeFileSync(join(root, 'tools/bench/latency.svg'), plotLatency(rows, report.perSecond));
+} else if (report.suite === 'routine') {
+  writeTable('tools/bench/README.md', makeRoutineTable(report, 'ours'), 'routine');
 } else if (report.suite === 'scale') {
   const plot = '![Throughput by the number of nodes, beside linear scaling](scale.svg)';
   writeTable('tools/bench/README.md', `${plot}\n\n${makeScaleTable(report)}`, 'scale');
@@ -68,6 +72,6 @@ if (report.suite === 'autoscale') {
   writeTable('tools/bench/README.md', makeZonesTables(report), 'zones');
 } else {
   throw new Error(
-    `${file} is no report of the bench autoscale, cluster, elastic, latency, scale, skew, storage or zones`,
+    `${file} is no report of the bench autoscale, cluster, elastic, latency, routine, scale, skew, storage or zones`,
   );
 }

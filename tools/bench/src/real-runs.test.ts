@@ -1,4 +1,4 @@
-/** All tests that run a suite of the bench. CI runs those of `cluster` and `latency`, and the soak runs the others. */
+/** All tests that run a suite of the bench. CI runs those of `cluster`, `latency` and `routine`, and the soak runs the others. */
 // @module-tag thorough
 import { chmodSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -13,7 +13,9 @@ import { runGrowth, type SizeResult } from './growth/growth-run.ts';
 import { runKeys } from './keys/keys-run.ts';
 import { latencySuite } from './latency/latency-suite.ts';
 import { withFolder } from './measurement/directory.ts';
+import { hasSchedulerTimes } from './measurement/own-cores.ts';
 import { Progress } from './progress.ts';
+import { routineSuite } from './routine/routine-suite.ts';
 import { runScale } from './scale/scale-run.ts';
 import { runSpace } from './space/space-run.ts';
 import type { EngineName as StorageEngine } from './storage/engines/bench-engine.ts';
@@ -118,7 +120,7 @@ it('the suite latency measures what it can, names the rest, and draws its plot',
   vi.stubEnv('PATH', '/nowhere');
   onTestFinished(() => void vi.unstubAllEnvs());
   const plot = join(data, 'plot.svg');
-  const argv = ['--quick', '--engine', 'ours,valkey', '--condition', 'pauses,backup', '--data', data, '--plot', plot];
+  const argv = ['--quick', '--engine', 'ours,valkey', '--condition', 'pauses,cold', '--data', data, '--plot', plot];
   const context = { progress: new Progress(undefined, say), signal } as Context;
   const { rows, failures } = await latencySuite.measure(latencySuite.commandLine.parse(argv)!, context);
   expect(readFileSync(plot, 'utf8')).toContain('<polyline class="ours"');
@@ -127,8 +129,18 @@ it('the suite latency measures what it can, names the rest, and draws its plot',
   expect(Math.min(rows[0]!.get.calls, rows[0]!.put.calls)).toBeGreaterThan(0);
   expect(failures).toEqual([
     'valkey is not installed: conda install --channel conda-forge valkey-server',
-    'ours, backup: the slow disk needs Linux and cc: apt-get install gcc',
+    'ours, cold: the slow disk needs Linux and cc: apt-get install gcc',
   ]);
+});
+
+it.runIf(canRun('cc') && hasSchedulerTimes())('the suite routine measures a join (needs Linux and cc)', async () => {
+  const args = routineSuite.commandLine.parse(['--quick', '--event', 'join', '--data', data])!;
+  const context = { progress: new Progress(undefined, say), signal } as Context;
+  const { rows, failures } = await routineSuite.measure(args, context);
+  expect(failures).toEqual([]);
+  expect(rows.map(({ event }) => event)).toEqual(['calm', 'join']);
+  // Only nodes that have the preload library count their time.
+  expect(rows[1]?.nodeCores).toBeGreaterThan(0);
 });
 
 describe('the suite storage', { tags: 'soak' }, () => {

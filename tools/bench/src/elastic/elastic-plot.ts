@@ -36,12 +36,6 @@ const stories: readonly Story[] = [
     },
   },
   {
-    title: 'A fourth node joins',
-    ending: 'joined',
-    courseOf: ({ realTime: { join } = {} }) =>
-      join && { phases: [join.joining], marks: [], overAt: join.joining.seconds },
-  },
-  {
     title: 'Three saturated nodes double',
     ending: 'joined',
     courseOf({ saturation }) {

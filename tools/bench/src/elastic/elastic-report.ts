@@ -30,9 +30,6 @@ type Found = Findings<ElasticReport>;
 const phases: Readonly<Record<string, (round: Round) => Measured | undefined>> = {
   'no event': ({ realTime }) => realTime?.steady,
   'a node is dead': ({ realTime }) => realTime?.failure?.dead,
-  'it catches up': ({ realTime }) => realTime?.failure?.catchingUp,
-  'a fourth node joins': ({ realTime }) => realTime?.join?.joining,
-  'it leaves': ({ realTime }) => realTime?.join?.leaving,
   'a fourth node joins, no load': ({ realTime }) => realTime?.idleJoin?.joining,
   'slow clocks: three saturated nodes': ({ saturation }) => saturation?.before,
   'slow clocks: one of them is dead': ({ saturation }) => saturation?.dead,

@@ -1,7 +1,8 @@
 /** Loads a cluster once, and takes a copy of it through the events in each round. */
 import { cpSync } from 'node:fs';
 import { join } from 'node:path';
-import { ownHierarchy, slowClockIn } from '../measurement/slow-servers.ts';
+import { slowClockIn } from '../measurement/slow-clock.ts';
+import { ownHierarchy } from '../measurement/slow-servers.ts';
 import { forkProgram } from '../run/run-child.ts';
 import {
   type Durations,

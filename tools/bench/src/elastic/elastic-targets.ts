@@ -44,8 +44,6 @@ function medianOf(rounds: readonly Round[], figure: Figure): number | undefined 
 }
 
 const joinSeconds: Figure = ({ realTime }) => realTime?.join?.joining.seconds;
-const catchUpP99: Figure = ({ realTime }) => realTime?.failure?.catchingUp.p99Us;
-const joinP99: Figure = ({ realTime }) => realTime?.join?.joining.p99Us;
 const shareOfThree =
   (phase: keyof Saturation): Figure =>
   ({ saturation }) =>
@@ -66,15 +64,6 @@ const targets: readonly Target[] = [
     better: 'less',
     aim: 2,
   },
-  ...Object.entries({ 'catching up': catchUpP99, joining: joinP99 }).flatMap(([event, p99]): Target[] => [
-    { name: `p99 while ${event} ÷ baseline`, figure: p99, isRelative: true, better: 'less', must: 0.5 },
-    {
-      name: `p99 while ${event} ÷ no event`,
-      figure: (round) => ratio(p99(round), round.realTime?.steady.p99Us),
-      better: 'less',
-      aim: 2,
-    },
-  ]),
   { name: 'throughput with a dead node ÷ three nodes', figure: shareOfThree('dead'), better: 'more', aim: 0.6 },
   {
     name: 'throughput while doubling ÷ three nodes',

@@ -15,6 +15,6 @@ let ended = new AbortController();
 process.on('message', (message) => {
   if (message === 'end') return ended.abort();
   ended = new AbortController();
-  void load.run(job.perSecond, ended.signal).then((outcome) => process.send?.(outcome));
+  void load.run(job.perSecond, ended.signal, job.uncountedSeconds).then((outcome) => process.send?.(outcome));
 });
 process.send?.('loaded');

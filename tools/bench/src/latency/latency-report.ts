@@ -6,15 +6,7 @@ import { describeMachine, type Run } from '../report/describe.ts';
 import { formatMiB, formatNumber, formatRounds, markdownTable } from '../report/formatting.ts';
 import { drawChart, type Panel } from '../report/line-chart.ts';
 import { describeTargets, judge, type TargetResult } from '../report/targets.ts';
-import {
-  backupRateMib,
-  type Condition,
-  coldBudgetMib,
-  conditionNames,
-  pauseMs,
-  sharedConditions,
-  slowReadMs,
-} from './latency-run.ts';
+import { type Condition, coldBudgetMib, conditionNames, pauseMs, sharedConditions, slowReadMs } from './latency-run.ts';
 import { type LoadOutcome, type Operation, operations, type Percentile, percentiles } from './steady-load.ts';
 import { type SystemName, systemNames } from './store.ts';
 
@@ -43,9 +35,6 @@ const conditionLabels: Readonly<Record<Condition, string>> = {
   pauses: 'one node pauses',
   cold: 'more data than memory',
   'slow-disk': `… one disk takes ${slowReadMs} ms`,
-  restart: '… a node restarts',
-  'limited-backup': `… a backup runs with \`--rate ${backupRateMib}\``,
-  backup: '… backups run without a limit',
 };
 
 const systemLabels: Readonly<Record<SystemName, string>> = {

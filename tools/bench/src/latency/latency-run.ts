@@ -3,10 +3,8 @@ import { cpus } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { LocalCluster } from '@kv/local-cluster';
-import { commandProgram, nodeProgram } from '../cluster/servers/checkout.ts';
+import { nodeProgram } from '../cluster/servers/checkout.ts';
 import { withServers } from '../cluster/servers/with-servers.ts';
-import { runProgram } from '../command/command-run.ts';
-import { unbundledCommand } from '../command/command-suite.ts';
 import { withFolder } from '../measurement/directory.ts';
 import { createSlowDisk, delayReads, readDelayMs } from '../measurement/slow-disk.ts';
 import { LoadClient } from './load-client.ts';
@@ -16,23 +14,22 @@ import type { SystemName } from './store.ts';
 /** All systems meet these, with data that fits into memory. */
 export const sharedConditions = ['healthy', 'pauses'] as const;
 /** Only our store meets these, with more data than its memory budget. */
-export const coldConditions = ['cold', 'slow-disk', 'restart', 'limited-backup', 'backup'] as const;
+export const coldConditions = ['cold', 'slow-disk'] as const;
 export const conditionNames: readonly Condition[] = [...sharedConditions, ...coldConditions];
 export type Condition = (typeof sharedConditions)[number] | (typeof coldConditions)[number];
 
 export const pauseMs = 100;
 export const slowReadMs = 60;
 export const coldBudgetMib = 64;
-export const backupRateMib = 16;
 
 export interface RunRequest {
   readonly system: SystemName;
-  /** The checkout whose nodes, client and command run. Default: this one. */
+  /** The checkout whose nodes and client run. Default: this one. */
   readonly checkout: string | undefined;
   readonly conditions: readonly Condition[];
   readonly documents: number;
   readonly perSecond: number;
-  /** The length of each condition. A restart or a backup may take longer. */
+  /** The length of each condition. */
   readonly seconds: number;
   readonly data: string;
   readonly signal: AbortSignal;
@@ -82,15 +79,6 @@ export function runCold(request: RunRequest, listener: RunListener): Promise<voi
     });
     await cluster.waitReady();
     const addresses = cluster.nodes.map(({ address }) => address);
-    const command = checkout === undefined ? unbundledCommand : commandProgram(checkout);
-    const env = { ...process.env, KV_URL: `kv://${addresses.join(',')}` };
-    const kv = (...args: string[]) => runProgram({ name: `kv ${args[0]}`, args: [command, ...args] }, env, signal);
-    let backups = 0;
-    const backUp = async (...options: string[]): Promise<void> => {
-      // Each backup gets an empty target, so that it copies every file.
-      const endsAt = performance.now() + seconds * 1000;
-      while (performance.now() < endsAt) await kv('backup', '--to', join(folder, `backup-${++backups}`), ...options);
-    };
     await measureEvents(request, listener, addresses, {
       cold: () => wait(seconds, signal),
       async 'slow-disk'() {
@@ -98,15 +86,6 @@ export function runCold(request: RunRequest, listener: RunListener): Promise<voi
         await wait(seconds, signal);
         delayReads(thirdDisk, readDelayMs);
       },
-      async restart() {
-        const node = cluster.node(2);
-        const restarted = node.restart().then(() => kv('ready', node.address, '--caught-up', '--wait', '2m'));
-        await Promise.allSettled([restarted, wait(seconds, signal)]);
-        await restarted;
-      },
-      // The command of a baseline may lack the option.
-      ...(checkout === undefined && { 'limited-backup': () => backUp('--rate', String(backupRateMib)) }),
-      backup: () => backUp(),
     });
   });
 }

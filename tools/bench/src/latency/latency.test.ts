@@ -12,7 +12,8 @@ function rowOf(system: SystemName, condition: Condition, tailMs: number, failed 
     const entries = percentiles.map((percentile) => [percentile, percentile < 99 ? 1000 : ms * 1000]);
     return { calls: 6000, maxUs: ms * 1000, percentilesUs: Object.fromEntries(entries) as Latencies['percentilesUs'] };
   };
-  return { system, condition, seconds: 30, cpuBusy: 0.4, failed, get: latencies(tailMs), put: latencies(2 * tailMs) };
+  const [get, put] = [latencies(tailMs), latencies(2 * tailMs)];
+  return { system, condition, seconds: 30, cpuBusy: 0.4, failed, get, put, both: put };
 }
 
 const rows = [
@@ -74,7 +75,7 @@ describe('the report of latency', () => {
 
 describe('the load of latency', () => {
   /** Ends the run at the tenth call, which `answer` then holds or fails like the others. */
-  function runWith(answer: (ended: Promise<unknown>) => Store) {
+  function runWith(answer: (ended: Promise<unknown>) => Store, uncountedSeconds = 0) {
     const until = new AbortController();
     const store = answer(new Promise((resolve) => until.signal.addEventListener('abort', resolve)));
     let gets = 0;
@@ -82,7 +83,7 @@ describe('the load of latency', () => {
       if (++gets === 5) until.abort();
       return store.get(key);
     };
-    return new SteadyLoad({ ...store, get }, 10).run(1000, until.signal);
+    return new SteadyLoad({ ...store, get }, 10).run(1000, until.signal, uncountedSeconds);
   }
 
   it('begins calls although none is answered, and counts their wait', async () => {
@@ -99,6 +100,13 @@ describe('the load of latency', () => {
     const refuse = () => Promise.reject(Object.assign(new Error('too much'), { code: 'BUSY' }));
     const { get, put, failed } = await runWith(() => ({ insert: refuse, put: refuse, get: async () => undefined }));
     expect(failed).toEqual({ 'a get found no document': get.calls, BUSY: put.calls });
+  });
+
+  it('leaves the first calls out of the percentiles, but not out of the failures', async () => {
+    const refuse = () => Promise.reject(new Error('no'));
+    const { get, put, both, failed } = await runWith(() => ({ insert: refuse, put: refuse, get: refuse }), 0.004);
+    expect(both.calls).toBe(get.calls + put.calls);
+    expect(failed['no']).toBeGreaterThan(both.calls);
   });
 });
 

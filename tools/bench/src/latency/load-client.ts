@@ -13,6 +13,8 @@ export interface ClientJob extends StoreAddress {
   readonly documents: number;
   /** Gets and puts together. */
   readonly perSecond: number;
+  /** The percentiles leave out the calls of so many seconds, each time that the load begins. */
+  readonly uncountedSeconds?: number;
 }
 
 export class LoadClient implements AsyncDisposable {
@@ -21,8 +23,8 @@ export class LoadClient implements AsyncDisposable {
   readonly #ended: Promise<never>;
 
   /** Starts to write the documents. */
-  constructor(job: ClientJob, signal: AbortSignal) {
-    this.#child = forkProgram(new URL('./client-process', import.meta.url), [JSON.stringify(job)], {});
+  constructor(job: ClientJob, signal: AbortSignal, env: NodeJS.ProcessEnv = process.env) {
+    this.#child = forkProgram(new URL('./client-process', import.meta.url), [JSON.stringify(job)], { env });
     this.#signal = signal;
     this.#ended = new Promise((_, reject) => {
       this.#child.on('error', reject);

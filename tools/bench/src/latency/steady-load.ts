@@ -19,6 +19,8 @@ export interface Latencies {
 }
 
 export interface LoadOutcome extends Readonly<Record<Operation, Latencies>> {
+  /** Gets and puts together. */
+  readonly both: Latencies;
   readonly seconds: number;
   /** The number of failed calls, by their code or message. */
   readonly failed: Readonly<Record<string, number>>;
@@ -48,9 +50,10 @@ export class SteadyLoad {
     await repeat(Math.min(this.#documents, warmingGets), () => this.#call('get'));
   }
 
-  /** Begins calls until `until` is aborted, and then waits for those in flight. */
-  async run(perSecond: number, until: AbortSignal): Promise<LoadOutcome> {
-    const histograms = { get: new Histogram(), put: new Histogram() };
+  /** Begins calls until `until` is aborted, and then waits for those in flight. A failure counts in the uncounted seconds too. */
+  async run(perSecond: number, until: AbortSignal, uncountedSeconds = 0): Promise<LoadOutcome> {
+    const histograms = { get: new Histogram(), put: new Histogram(), both: new Histogram() };
+    const startsAt = performance.now();
     const failed: Record<string, number> = {};
     let turn = 0;
     const operate = async (dueAt: number): Promise<void> => {
@@ -58,11 +61,15 @@ export class SteadyLoad {
       await this.#call(operation).catch(({ code, message }: NodeJS.ErrnoException) => {
         failed[code ?? message] = (failed[code ?? message] ?? 0) + 1;
       });
-      histograms[operation].record((performance.now() - dueAt) * 1e6);
+      if (dueAt < startsAt + uncountedSeconds * 1000) return;
+      const ns = (performance.now() - dueAt) * 1e6;
+      histograms[operation].record(ns);
+      histograms.both.record(ns);
     };
-    const rate = { perSecond, seconds: Infinity, mostUnderWay: Infinity, until };
+    const rate = { perSecond, seconds: Infinity, mostUnderWay: Infinity, startsAt, until };
     const { begun } = await runAtRate(rate, { record: () => undefined }, operate);
-    return { seconds: begun / perSecond, failed, get: summarise(histograms.get), put: summarise(histograms.put) };
+    const { get, put, both } = histograms;
+    return { seconds: begun / perSecond, failed, get: summarise(get), put: summarise(put), both: summarise(both) };
   }
 
   async #call(operation: Operation): Promise<void> {

@@ -1,7 +1,7 @@
 /** Delays and counts the disk reads of other processes, through the preload library `programs/slow-disk.c`. */
-import { execFileSync } from 'node:child_process';
-import { existsSync, readFileSync, realpathSync, writeFileSync } from 'node:fs';
+import { readFileSync, realpathSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { compilePreload } from './preload.ts';
 
 /** The delay of each read in the benches: that of a cloud volume or a busy SSD. */
 export const readDelayMs = 1;
@@ -19,8 +19,6 @@ export interface SlowDisk {
   readonly stateFile: string;
 }
 
-const source = join(import.meta.dirname, '../../programs/slow-disk.c');
-
 /**
  * Makes a disk of all files below the folder, at first without a delay. It needs Linux and a C compiler.
  *
@@ -28,9 +26,7 @@ const source = join(import.meta.dirname, '../../programs/slow-disk.c');
  */
 export function createSlowDisk(folder: string, name = 'disk'): SlowDisk {
   const root = realpathSync(folder);
-  const library = join(root, 'slow-disk.so');
-  if (!existsSync(library))
-    execFileSync('cc', ['-std=gnu11', '-O2', '-shared', '-fPIC', '-o', library, source, '-ldl']);
+  const library = compilePreload('slow-disk', root);
   const stateFile = join(root, `${name}.state`);
   writeFileSync(stateFile, new BigUint64Array(3));
   // The library cannot see reads through io_uring, which some versions of Node.js use.

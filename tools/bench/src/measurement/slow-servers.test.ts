@@ -3,7 +3,8 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
-import { findHierarchy, SlowServers, slowClockIn } from './slow-servers.ts';
+import { slowClockIn } from './slow-clock.ts';
+import { findHierarchy, SlowServers } from './slow-servers.ts';
 
 it.each([
   ['3:cpuset:/a\n2:cpu,cpuacct:/b\n0::/c\n', { version: 1, parent: '/cg/cpu/b' }],
@@ -37,7 +38,7 @@ describe.runIf(process.platform === 'linux')('a slow server (needs Linux)', { ta
     const env = slowClockIn(parent);
     const [wall, monotonic] = [Date.now(), process.hrtime.bigint()];
     // One shown second took six real ones.
-    writeFileSync(env['SLOW_CLOCK_STATE']!, BigInt64Array.of(6n, 2n, 1_000_000_000n, 2_000_000_000n));
+    writeFileSync(env.SLOW_CLOCK_STATE, BigInt64Array.of(6n, 2n, 1_000_000_000n, 2_000_000_000n));
     const code = '`${Date.now()} ${process.hrtime.bigint()}`';
     const [shownWall, shown] = execFileSync(process.execPath, ['--print', code], { env, encoding: 'utf8' }).split(' ');
     expect(Number(shown) + 5e9).toSatisfy((real: number) => real > monotonic && real < process.hrtime.bigint());

@@ -2,18 +2,15 @@
  * Gives each node a server of two cores, on a machine that has fewer. The clocks of all processes run `factor` times slower. A node's main
  * thread gets 1 / `factor` of a core, and its other threads as much again. The quotas need the cgroups of Linux, version 1 or 2.
  */
-import { execFileSync } from 'node:child_process';
 import { accessSync, constants, mkdirSync, readdirSync, readFileSync, rmdirSync, writeFileSync } from 'node:fs';
-import { basename, dirname, join, resolve } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
+import { announceChange, noticeMs } from './slow-clock.ts';
 
 /** A thread that has used up its quota waits for the next period, so a quota is short. */
 const quotaUs = 2000;
 const groups = ['main', 'others'];
 const confineEveryMs = 20;
-/** A change of pace is announced ahead. Otherwise a process that has just read the time could see it run backwards. */
-const noticeMs = 200;
-const source = join(import.meta.dirname, '../../programs/slow-clock.c');
 
 export interface Hierarchy {
   readonly version: 1 | 2;
@@ -40,17 +37,7 @@ export function ownHierarchy(): Hierarchy | undefined {
   }
 }
 
-/** Compiles `slow-clock.c`. Returns the variables that a process needs for {@link SlowServers}, and passes on to its nodes. */
-export function slowClockIn(folder: string): Record<string, string> {
-  const environment = {
-    LD_PRELOAD: resolve(folder, 'slow-clock.so'),
-    SLOW_CLOCK_STATE: resolve(folder, 'clock.state'),
-  };
-  execFileSync('cc', ['-std=gnu11', '-O2', '-shared', '-fPIC', '-o', environment.LD_PRELOAD, source, '-ldl']);
-  writeFileSync(environment.SLOW_CLOCK_STATE, new BigInt64Array(2));
-  return environment;
-}
-
+/** This process must have the variables of `slowClockIn`, and pass them on to its nodes. */
 export class SlowServers implements Disposable {
   readonly #hierarchy: Hierarchy;
   readonly #factor: number;
@@ -86,12 +73,8 @@ export class SlowServers implements Disposable {
   }
 
   async #changePace(): Promise<void> {
-    const count = this.#changes.push(process.hrtime.bigint() + BigInt(noticeMs * 1e6));
-    // The new time must be whole before the count includes it.
-    for (const changes of [count - 1, count]) {
-      const schedule = BigInt64Array.of(BigInt(this.#factor), BigInt(changes), ...this.#changes);
-      writeFileSync(process.env['SLOW_CLOCK_STATE'] as string, schedule, { flag: 'r+' });
-    }
+    this.#changes.push(process.hrtime.bigint() + BigInt(noticeMs * 1e6));
+    announceChange(process.env['SLOW_CLOCK_STATE'] as string, this.#factor, this.#changes);
     await delay(noticeMs + 1);
   }
 
