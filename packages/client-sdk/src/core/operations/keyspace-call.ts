@@ -11,7 +11,7 @@ import { backdatedVersion, needsStrongKeyspace } from '@kv/wire/internal';
 import { type CallContext, within } from '../routing/call-context.ts';
 import { KeyspaceGone } from '../routing/keyspace-gone.ts';
 import type { KeyspaceSeeker } from '../routing/keyspace-seeker.ts';
-import type { Judge, Request } from '../routing/request.ts';
+import type { Judge, Request, RetryRules } from '../routing/request.ts';
 import type { Route, TopologyView } from '../routing/topology-view.ts';
 import type { WriteClock, WriteTime } from '../routing/write-clock.ts';
 import type { ClientPorts } from '../transport/ports.ts';
@@ -152,7 +152,8 @@ export class KeyspaceCall {
       ...(route.mode === 'eventual' && { r: route.needed }),
       ...(route.conflict === 'siblings' && { siblings: true }),
     };
-    return this.#read(message, judgeScan, route);
+    // A page of a strong keyspace runs a round for each expired key, and a hedge would repeat them all.
+    return this.#read(message, judgeScan, route, { isCostly: route.mode === 'strong' });
   }
 
   /** Returns the deadline of a value that is written now: Infinity for a time to live of 0, and NaN if the time of the nodes is unknown. */
@@ -379,8 +380,8 @@ export class KeyspaceCall {
     throw new KvError('NOT_SUPPORTED', `${why}, so a request cannot be sloppy`);
   }
 
-  #read<Result>(message: Message, judge: Judge<Result>, to: Route): Promise<Result> {
-    return this.#run({ kind: 'read', to, bytes: 0, judge, message: () => message });
+  #read<Result>(message: Message, judge: Judge<Result>, to: Route, rules?: RetryRules): Promise<Result> {
+    return this.#run({ kind: 'read', to, bytes: 0, judge, rules, message: () => message });
   }
 
   #run<Result>(request: Request<Result>): Promise<Result> {

@@ -59,6 +59,14 @@ it('a write that takes 200 ms at every node goes to only two nodes', async () =>
   expect((await watch(write)).asked).toHaveLength(2);
 });
 
+it('a page of a strong keyspace that takes 400 ms goes to only one node', async () => {
+  const slowly = queueFor(400);
+  serve = () => ({ type: 'scan-reply', entries: [] });
+  cluster.everywhere(slowly);
+  await cluster.settle(strong.scanPage());
+  expect(cluster.nodes.flatMap((node) => node.got('scan'))).toHaveLength(1);
+});
+
 it('a write to nodes that are 100 ms away is sent once', async () => {
   await start(100);
   // These gets fill the hedge budget, so that a hedge would be allowed.

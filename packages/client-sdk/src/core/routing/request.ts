@@ -28,7 +28,7 @@ export interface Request<Result> {
   message(): Message;
 }
 
-/** How the retries of a kind of write differ from those of a last-write-wins write. */
+/** How the retries of a kind of request differ from those of a last-write-wins write. */
 export interface RetryRules {
   /** True if only the first node can recognise a retry. Once the write may have arrived there, no other node is tried. */
   readonly isPinned?: boolean;
@@ -37,7 +37,7 @@ export interface RetryRules {
    * be refused.
    */
   readonly isStrong?: boolean;
-  /** True if two concurrent attempts do harm, so that the write is not hedged early. */
+  /** True if two concurrent attempts do harm, so that the request is not hedged early. */
   readonly isCostly?: boolean;
   /** Returns the message for one attempt. */
   readonly adapt?: (message: Message, attempt: AttemptFacts) => Message;
