@@ -28,7 +28,7 @@ export interface RoundRequest extends Pick<Stage, 'calmSeconds' | 'awaySeconds' 
 export interface Measured extends CoreUse, Pick<LoadOutcome, 'failed'> {
   readonly event: EventName;
   readonly seconds: number;
-  /** Of gets and puts together. */
+  /** The p99 covers gets and puts together. */
   readonly p99Ms: number;
 }
 
